@@ -102,6 +102,11 @@ impl Memory {
         self.resize(self.counted(bytes), FREE_ALWAYS).then_some(()).ok_or_else(exhausted)
     }
 
+    /// As [`Self::adjust`], but it keeps what is reserved for later steps.
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<()> {
+        if bytes > self.0.bytes() { self.adjust(bytes) } else { Ok(()) }
+    }
+
     /// The most that one request counts as.
     pub(crate) fn bytes_max(&self) -> usize {
         2 * self.eighth()

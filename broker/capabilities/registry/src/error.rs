@@ -73,7 +73,7 @@ impl From<Problem> for Error {
 
 impl From<strandline_schema::Error> for Error {
     fn from(error: strandline_schema::Error) -> Self {
-        Code::InvalidSchema.because(error)
+        if error.is_too_large() { Code::TooLarge } else { Code::InvalidSchema }.because(error)
     }
 }
 

@@ -13,11 +13,21 @@ pub struct Error {
     message: String,
     /// Whether the message names a field already.
     has_field: bool,
+    is_too_large: bool,
 }
 
 impl Error {
     pub(crate) fn new(message: impl Display) -> Self {
-        Self { message: clipped(message.to_string()), has_field: false }
+        Self { message: clipped(message.to_string()), has_field: false, is_too_large: false }
+    }
+
+    pub(crate) fn too_large(message: impl Display) -> Self {
+        Self { is_too_large: true, ..Self::new(message) }
+    }
+
+    /// Whether JSON was not encoded because of the size of the result.
+    pub fn is_too_large(&self) -> bool {
+        self.is_too_large
     }
 
     /// Names the field in which the error is, unless it is in a field further inside.
@@ -25,7 +35,8 @@ impl Error {
         if self.has_field {
             return self;
         }
-        Self { has_field: true, ..Self::new(format_args!("field `{parent}.{field}`: {self}")) }
+        let message = clipped(format!("field `{parent:.500}.{field:.500}`: {self}"));
+        Self { message, has_field: true, ..self }
     }
 }
 

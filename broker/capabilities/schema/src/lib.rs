@@ -14,7 +14,10 @@ mod compatibility;
 mod connect;
 pub mod decimal;
 mod error;
+#[cfg(test)]
+mod expansion_test;
 mod json_schema;
+mod json_value;
 pub mod limits;
 mod ordered_json;
 mod protobuf;
@@ -25,6 +28,7 @@ mod wire;
 
 pub use compatibility::{Issue, Level, Policy};
 pub use error::{Error, Result};
+pub use json_value::JsonValue;
 pub use schema::{Format, Schema, Source};
 pub use text::{Line, diff, readable};
 pub use wire::{Framed, Part, SchemaId};

@@ -21,6 +21,12 @@ pub const MEMORY_BYTES_MAX: usize = 64 << 20;
 /// A record as JSON, in bytes.
 pub const JSON_BYTES_MAX: usize = 8 << 20;
 
+/// The bytes by which an encoded record may exceed its JSON, through defaults and decimals.
+pub const GROWTH_BYTES_MAX: usize = 8 << 20;
+
+/// The full names in a schema and its references, and those in the shape of a row, in bytes.
+const NAMES_BYTES_MAX: usize = 16 << 20;
+
 /// The pairs of types that one compatibility check may compare.
 pub(crate) const COMPARISONS_MAX: usize = 2_000_000;
 
@@ -34,6 +40,23 @@ impl Budget {
         let left = self.0.checked_sub(steps);
         self.0 = left.unwrap_or(0);
         left.is_some()
+    }
+}
+
+/// Counts the bytes of names before they are built. A long name that is written once can be part of
+/// thousands of others.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Names {
+    pub(crate) bytes: usize,
+}
+
+impl Names {
+    pub(crate) fn count(&mut self, bytes: usize) -> Result<()> {
+        self.bytes += bytes;
+        if self.bytes > NAMES_BYTES_MAX {
+            refuse!("the full names in the schema have more than {} MiB", NAMES_BYTES_MAX >> 20);
+        }
+        Ok(())
     }
 }
 

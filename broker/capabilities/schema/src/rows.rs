@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::error::refuse;
-use crate::limits::{Budget, MEMORY_BYTES_MAX};
+use crate::limits::{Budget, MEMORY_BYTES_MAX, Names};
 use crate::schema::Parsed;
 use crate::{Result, Schema, decimal};
 
@@ -134,6 +134,7 @@ pub struct RowFormat {
     shape: Shape,
     type_name: Option<String>,
     message: Option<MessageDescriptor>,
+    memory: usize,
 }
 
 impl Member {
@@ -154,6 +155,11 @@ impl Member {
 impl RowFormat {
     pub fn shape(&self) -> &Shape {
         &self.shape
+    }
+
+    /// An estimate of the memory of its shape, in bytes.
+    pub fn memory(&self) -> usize {
+        self.memory
     }
 
     /// Reads the nested records other than `used` as JSON, which can hold any of their values.
@@ -179,7 +185,7 @@ impl Schema {
     /// # Errors
     /// If the message does not exist, or the shape has more than [`SHAPE_TYPES_MAX`] types.
     pub fn row_format(&self, message: MessageChoice<'_>, typing: Typing) -> Result<RowFormat> {
-        let types = &mut Types { left: Budget(SHAPE_TYPES_MAX), typing };
+        let types = &mut Types { left: Budget(SHAPE_TYPES_MAX), names: Names::default(), typing };
         let (shape, type_name, message) = match self.parsed() {
             Parsed::Avro(avro) => (avro.shape(types)?, avro.record_name(&[]), None),
             Parsed::Json(json) => (json.shape(types)?, json.title(), None),
@@ -189,7 +195,8 @@ impl Schema {
             }
         };
         let type_name = message.as_ref().map(MessageDescriptor::full_name).or(type_name);
-        Ok(RowFormat { shape, type_name: type_name.map(str::to_owned), message })
+        let type_name = type_name.map(str::to_owned);
+        Ok(RowFormat { shape, type_name, message, memory: types.names.bytes })
     }
 
     /// Reads a payload without its schema id. `format` must be one of this schema.
@@ -197,7 +204,10 @@ impl Schema {
     /// # Errors
     /// If the payload does not decode, or has a value that the shape cannot hold.
     pub fn read_row<'a>(&'a self, format: &RowFormat, payload: &'a [u8]) -> Result<Datum<'a>> {
-        let values = &mut Values(Budget(VALUES_MAX));
+        let values = &mut Values {
+            left: Budget(VALUES_MAX),
+            text_bytes: Budget(payload.len() + MEMORY_BYTES_MAX),
+        };
         match (self.parsed(), &format.message) {
             (_, Some(message)) => {
                 crate::protobuf::read_row(message, &format.shape, payload, values)
@@ -211,6 +221,7 @@ impl Schema {
 /// Counts the types of a shape: a few named types can stand for exponentially many columns.
 pub(crate) struct Types {
     left: Budget,
+    names: Names,
     pub(crate) typing: Typing,
 }
 
@@ -230,18 +241,43 @@ impl Types {
         }
         Ok(())
     }
+
+    /// Counts the names of a member, which are copied wherever its type is used.
+    pub(crate) fn member(&mut self, member: Member) -> Result<Member> {
+        let Member { name, aliases, owner, branch, unit, .. } = &member;
+        let texts = aliases.iter().chain(branch).chain(owner).chain(unit).chain([name]);
+        let bytes: usize = texts.map(|text| size_of::<String>() + text.len()).sum();
+        self.names.count(size_of::<Member>() + bytes).map(|()| member)
+    }
 }
 
-/// Counts the values of a record.
-pub(crate) struct Values(Budget);
+/// Counts the values of a record, and the bytes of their texts.
+pub(crate) struct Values {
+    left: Budget,
+    text_bytes: Budget,
+}
 
 impl Values {
     #[inline]
     pub(crate) fn count(&mut self, values: usize) -> Result<()> {
-        if !self.0.spend(values) {
+        if !self.left.spend(values) {
             refuse!("the record has more than {VALUES_MAX} values");
         }
         Ok(())
+    }
+
+    /// One byte of a record can stand for a long symbol, a decimal, or the field names in JSON.
+    #[inline]
+    pub(crate) fn count_text<'a>(&mut self, datum: Datum<'a>) -> Result<Datum<'a>> {
+        let bytes = match &datum {
+            Datum::Text(text) => text.len(),
+            Datum::Bytes(bytes) => bytes.len(),
+            _ => 0,
+        };
+        if !self.text_bytes.spend(bytes) {
+            refuse!("the record grows by more than {} MiB as a row", MEMORY_BYTES_MAX >> 20);
+        }
+        Ok(datum)
     }
 }
 

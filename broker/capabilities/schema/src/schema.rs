@@ -14,6 +14,9 @@ use crate::{Error, Framed, Issue, Policy, Result};
 /// An estimate of the memory of a parsed schema for each byte of its text.
 const MEMORY_PER_BYTE: usize = 40;
 
+/// The same for each byte of its full names.
+const MEMORY_PER_NAME_BYTE: usize = 4;
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Format {
     #[default]
@@ -108,21 +111,24 @@ impl Schema {
             refuse!("the schema is empty");
         }
         let mut memory = total * MEMORY_PER_BYTE;
-        let (parsed, texts) = match format {
-            Format::Avro => Avro::parse(text, references).map(|(of, t)| (Parsed::Avro(of), t))?,
+        let (parsed, texts, names) = match format {
+            Format::Avro => {
+                let (schema, texts, names) = Avro::parse(text, references)?;
+                (Parsed::Avro(schema), texts, names)
+            }
             Format::Json => {
-                let (schema, texts) = JsonSchema::parse(text, references)?;
+                let (schema, texts, names) = JsonSchema::parse(text, references)?;
                 memory += schema.pattern_memory();
-                (Parsed::Json(schema), texts)
+                (Parsed::Json(schema), texts, names)
             }
             Format::Protobuf => {
-                let (schema, texts) = Protobuf::parse(text, references)?;
+                let (schema, texts, names) = Protobuf::parse(text, references)?;
                 memory += schema.built_in_memory();
-                (Parsed::Protobuf(schema), texts)
+                (Parsed::Protobuf(schema), texts, names)
             }
         };
         check_size(texts.canonical.len())?;
-        Ok(Self { parsed, texts, memory })
+        Ok(Self { parsed, texts, memory: memory + names.bytes * MEMORY_PER_NAME_BYTE })
     }
 
     /// Checks the rules that only new schemas must follow. Other registries have accepted schemas
@@ -283,7 +289,7 @@ impl Schema {
     /// other than the first.
     ///
     /// # Errors
-    /// If the JSON does not match the schema.
+    /// If the JSON does not match the schema, or the record would be [too large](Error::is_too_large).
     pub fn encode(&self, id: i32, message: Option<&str>, json: &[u8]) -> Result<Vec<u8>> {
         let mut out = Vec::new();
         write_id(id, &mut out);

@@ -1,10 +1,12 @@
 //! Schemas as people read them.
 
+use std::fmt::Write as _;
 use std::time::Duration;
 
 use similar::{ChangeTag, TextDiff};
 
 use crate::Format;
+use crate::limits::JSON_BYTES_MAX;
 use crate::ordered_json::Json;
 
 /// The unchanged lines that a diff shows around a change.
@@ -26,13 +28,12 @@ pub enum Line {
     Gap,
 }
 
-/// The text of a schema with line breaks and indentation.
+/// The text of a schema with line breaks and indentation, unless those would make it too large.
 pub fn readable(format: Format, text: &str) -> String {
     let json = (format != Format::Protobuf).then(|| Json::parse(text).ok()).flatten();
     let mut out = String::new();
-    match json {
-        Some(json) => indent(&json, 0, &mut out),
-        None => out.push_str(text.trim_end()),
+    if json.and_then(|json| indent(&json, 0, &mut out)).is_none() {
+        out = text.trim_end().to_owned();
     }
     out + "\n"
 }
@@ -68,12 +69,12 @@ impl std::fmt::Display for Line {
     }
 }
 
-fn indent(json: &Json, depth: usize, out: &mut String) {
+fn indent(json: &Json, depth: usize, out: &mut String) -> Option<()> {
     let key = |key: &str| format!("{}: ", Json::from(key));
     let (brackets, entries): (_, Vec<_>) = match json {
         Json::List(items) => (['[', ']'], items.iter().map(|of| (String::new(), of)).collect()),
         Json::Object(members) => (['{', '}'], members.iter().map(|(k, of)| (key(k), of)).collect()),
-        other => return out.push_str(&other.to_string()),
+        other => return write!(out, "{other}").ok(),
     };
     // One field per line makes the shortest diffs.
     let is_inline = entries.is_empty()
@@ -90,12 +91,13 @@ fn indent(json: &Json, depth: usize, out: &mut String) {
             out.push_str(&line_break(depth + 1));
         }
         out.push_str(&key);
-        indent(value, depth + 1, out);
+        indent(value, depth + 1, out).filter(|()| out.len() <= JSON_BYTES_MAX)?;
     }
     if !is_inline {
         out.push_str(&line_break(depth));
     }
     out.push(brackets[1]);
+    Some(())
 }
 
 fn has_object(json: &Json) -> bool {

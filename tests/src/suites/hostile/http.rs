@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use rand::Rng as _;
+use serde_json::json;
 use strandline_harness::batch::{batch, bomb};
 use strandline_harness::http::read_status;
 use strandline_harness::wire::Wire;
@@ -16,12 +17,13 @@ use super::{Attack, TOPIC, Target};
 use crate::suites::admin::Api;
 use crate::suites::tenants::{TIMEOUT, eventually};
 
-pub(super) const ATTACKS: [(&str, Attack); 8] = [
+pub(super) const ATTACKS: [(&str, Attack); 9] = [
     ("damaged requests", damaged_requests),
     ("damaged cursors", damaged_cursors),
     ("beyond the limits", beyond_limits),
     ("deep and wide JSON", json_bombs),
     ("gzip bombs", gzip_bombs),
+    ("schemas that expand", expanding_schemas),
     ("bodies that never end", unfinished_bodies),
     ("slow readers", |target| slow_readers(target, 1, || batch(64, 14 << 10, 1))),
     ("slow readers of a bomb", |target| {
@@ -192,6 +194,45 @@ fn gzip_bombs(target: &mut Target) -> Result<()> {
             let head = head.replace("\r\n\r\n", "\r\nContent-Encoding: gzip\r\n\r\n");
             let request = [head.as_bytes(), body.as_slice()].concat();
             senders.push(scope.spawn(move || expect(target, &request, &[*status])));
+        }
+        senders.into_iter().try_for_each(|sender| sender.join().ok().context("a panic")?)
+    })
+}
+
+/// Small bodies and schemas that would each take gigabytes, several at once.
+fn expanding_schemas(target: &mut Target) -> Result<()> {
+    let long = "x".repeat(100_000);
+    let fields = [json!({ "name": "note", "type": "string", "default": long })];
+    let line = json!({ "type": "record", "name": "Line", "fields": fields });
+    let lines = json!({ "type": "array", "items": line }).to_string();
+    let (one, many) = (vec![json!({})], vec![json!({}); 30_000]);
+    let numbered: String = (1..10_000).map(|at| format!("int32 f{at} = {at};")).collect();
+    let scoped = format!("syntax = \"proto3\"; package {long}; message M {{ {numbered} }}");
+    let properties = (0..10_000).map(|at| (at.to_string(), json!({ "type": "string" })));
+    let inner = json!({ "properties": serde_json::Map::from_iter(properties) });
+    let nested = json!({ "properties": { long: inner } }).to_string();
+    let v2 = |format: &str, schema: &str, values: &[&[serde_json::Value]]| {
+        let records =
+            Vec::from_iter(values.iter().map(|it| json!({ "partition": 0, "value": it })));
+        let body = json!({ "value_schema": schema, "records": records }).to_string();
+        let content_type = format!("application/vnd.kafka.{format}.v2+json");
+        post(&format!("/topics/{TOPIC}"), &content_type, &body)
+    };
+    // This one registers the schema.
+    expect(target, v2("avro", &lines, &[&one]).as_bytes(), &[200])?;
+    let own = format!("{}?schema=value", records());
+    let requests = [
+        (post(&own, "application/json", &json!(many).to_string()), 413),
+        (post(&(own + "&split=true"), "text/plain", &"[{}]\n".repeat(10_000)), 413),
+        (v2("avro", &lines, &[&many]), 413),
+        (v2("protobuf", &scoped, &[&one]), 422),
+        (v2("jsonschema", &nested, &[&one]), 422),
+    ];
+    let target = &*target;
+    std::thread::scope(|scope| {
+        let mut senders = Vec::new();
+        for (request, status) in requests.iter().cycle().take(4 * requests.len()) {
+            senders.push(scope.spawn(move || expect(target, request.as_bytes(), &[*status])));
         }
         senders.into_iter().try_for_each(|sender| sender.join().ok().context("a panic")?)
     })

@@ -58,11 +58,12 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 45] = [
+const CHECKS: [(&str, Check); 46] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
     ("times before 1970 and without a zone, and several types of events", values::edges),
+    ("a record that expands to gigabytes is rejected", values::expanding),
     ("keys across partitions, with delete files", keys::run),
     ("an older record does not revive a key", keys::late_record),
     ("a rebuild after compaction does not revive a key", keys::rebuild),

@@ -35,6 +35,23 @@ pub(super) fn edges(setting: Setting<'_>) -> Result<()> {
     broker.stop()
 }
 
+/// Each null is one byte of its record, and fills 500 columns.
+pub(super) fn expanding(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).start()?;
+    let site = Site::of(&broker);
+    site.create("wide", 1, "table.mode=schema")?;
+    let fields = (0..500).map(|at| json!({"name": format!("f{at}"), "type": "long"}));
+    let item = json!({"type": "record", "name": "Item", "fields": Vec::from_iter(fields)});
+    let items = json!({"name": "items", "type": {"type": "array", "items": ["null", item]}});
+    let schema = json!({"type": "record", "name": "R", "fields": [items]});
+    site.register("wide-value", "AVRO", &schema.to_string())?;
+    let lines = [1, 400_000, 2].map(|count| json!({"items": vec![(); count]}).to_string());
+    site.produce_json("wide", "", &lines.join("\n"))?;
+    let table = site.caught_up("wide")?;
+    ensure!(table["rows"] == 2 && table["rejected_rows"] == 1, "{table}");
+    broker.stop()
+}
+
 fn times(site: &Site, setting: Setting<'_>) -> Result<()> {
     site.create("times", 1, "table.mode=schema table.partition.by=day(at)")?;
     let schema = |name: &str| {

@@ -102,7 +102,7 @@ pub(crate) async fn produce(
             Part::Key => report.key_schema_id = Some(encoder.id()),
             Part::Value => report.value_schema_id = Some(encoder.id()),
         }
-        records = encode(&caller, Api::Confluent, encoder, part, records).await?;
+        records = encode(&caller, Api::Confluent, encoder, part, records, &mut memory).await?;
     }
     report.offsets = write(&caller, &mut destination, records, &mut memory).await?;
     let error = error_of_request(&report.offsets);

@@ -259,7 +259,10 @@ impl Stream {
             };
             *last = Some((choice, Arc::clone(&encoder)));
             report[part.name()]["schema_id"] = encoder.id().into();
-            record = encode(caller, Api::Confluent, encoder, part, vec![record]).await?.remove(0);
+            let memory = &mut self.upload.memory;
+            record = encode(caller, Api::Confluent, encoder, part, vec![record], memory)
+                .await?
+                .remove(0);
         }
         self.destination.check(caller, std::slice::from_ref(&record))?;
         for part in Part::BOTH {

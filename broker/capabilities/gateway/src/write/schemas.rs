@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use strandline_registry::Document;
 use strandline_registry::client::{Client, Encoder};
+use strandline_registry::{Code, Document};
 use strandline_schema::Part;
 
 use super::{Api, Destination, Record};
 use crate::body::check_size;
 use crate::caller::{Caller, Effort};
 use crate::error::{Kind, Result};
+use crate::memory::Memory;
 
 /// How a request names a schema. The default is the latest version of the topic's subject.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -92,6 +93,7 @@ pub(crate) async fn encode(
     encoder: Arc<Encoder>,
     part: Part,
     mut records: Vec<Record>,
+    memory: &mut Memory,
 ) -> Result<Vec<Record>> {
     let work = move || {
         let mut total = 0;
@@ -111,6 +113,10 @@ pub(crate) async fn encode(
             }
             *bytes = encoded.map_err(|error| {
                 let part = part.name();
+                if error.is(Code::TooLarge) {
+                    return Kind::TooLarge
+                        .because(format!("the {part} of record {number}: {error}"));
+                }
                 Kind::Conversion.because(format!(
                     "the {part} of record {number} does not match its schema: {error}"
                 ))
@@ -123,5 +129,8 @@ pub(crate) async fn encode(
         }
         Ok(records)
     };
-    caller.compute(Effort::Schemas, work).await
+    let records = caller.compute(Effort::Schemas, work).await?;
+    // Any number of requests can wait after this step, so what the schema has added must count now.
+    memory.grow_to(records.iter().map(Record::memory).sum())?;
+    Ok(records)
 }

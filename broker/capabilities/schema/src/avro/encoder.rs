@@ -10,7 +10,7 @@ use super::{Avro, Field, Kind, Type, split_name};
 use crate::decimal::Number;
 use crate::error::refuse;
 use crate::json_schema::read_exactly;
-use crate::limits::{Budget, deeper};
+use crate::limits::{Budget, GROWTH_BYTES_MAX, deeper};
 use crate::ordered_json::Json;
 use crate::wire::write_zigzag;
 use crate::{Error, Result};
@@ -19,9 +19,13 @@ use crate::{Error, Result};
 const ATTEMPTS_BASE: usize = 100_000;
 const ATTEMPTS_PER_BYTE: usize = 16;
 
+/// The bytes of a text that count as one more attempt, because each branch may copy them.
+const BYTES_PER_ATTEMPT: usize = 1 << 10;
+
 struct Encoder<'a> {
     schema: &'a Avro,
     out: &'a mut Vec<u8>,
+    bytes_max: usize,
     attempts: Budget,
     /// Within a default, the bytes of a decimal are not a number in text.
     is_default: bool,
@@ -38,6 +42,7 @@ impl Avro {
         let mut encoder = Encoder {
             schema: self,
             out,
+            bytes_max: json.len() + GROWTH_BYTES_MAX,
             attempts,
             is_default: false,
             is_choice: false,
@@ -56,7 +61,7 @@ impl Avro {
 
 impl Encoder<'_> {
     fn value(&mut self, at: usize, value: &Json, depth: usize) -> Result<()> {
-        if !self.attempts.spend(1) {
+        if !self.attempts.spend(1 + value.as_str().map_or(0, str::len) / BYTES_PER_ATTEMPT) {
             refuse!("too many branches of unions were tried; name them, as in {{\"TYPE\": VALUE}}");
         }
         let of_type = &self.schema.types[at];
@@ -84,7 +89,14 @@ impl Encoder<'_> {
                 self.blocks(*of, entries, deeper(depth)?)
             }
             _ => self.scalar(of_type, value).ok_or_else(|| mismatch(of_type, value)),
+        }?;
+        if self.out.len() > self.bytes_max {
+            return Err(Error::too_large(format_args!(
+                "defaults or decimals make the record more than {} MiB larger than its JSON",
+                GROWTH_BYTES_MAX >> 20
+            )));
         }
+        Ok(())
     }
 
     fn time(&mut self, of_type: &Type, value: &Json) -> Result<()> {
@@ -184,6 +196,9 @@ impl Encoder<'_> {
         for (index, value) in attempts {
             write_zigzag(index as i64, self.out);
             let Err(error) = self.value(branches[index], value, depth) else { return Ok(()) };
+            if error.is_too_large() {
+                return Err(error);
+            }
             self.out.truncate(start);
             if !matches!(types[branches[index]].kind, Kind::Null) {
                 errors.push(error);

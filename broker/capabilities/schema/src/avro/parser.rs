@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use super::{Avro, Field, Kind, Type, split_name};
 use crate::decimal::Decimal;
 use crate::error::refuse;
+use crate::limits::Names;
 use crate::ordered_json::Json;
 use crate::schema::{Texts, in_reference};
 use crate::{Result, Source};
@@ -24,10 +25,11 @@ struct Parser {
     named: HashMap<String, usize>,
     /// Whether a reference is being read. Several of them may define the same type.
     is_reference: bool,
+    names: Names,
 }
 
 impl Avro {
-    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts)> {
+    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts, Names)> {
         let mut parser = Parser { is_reference: true, ..Parser::default() };
         for source in references {
             parser.document(&source.text).map_err(in_reference(source))?;
@@ -36,7 +38,7 @@ impl Avro {
         (parser.schema.first_own, parser.schema.illegal_name) = (parser.schema.types.len(), None);
         parser.schema.root = parser.document(text)?;
         let texts = parser.schema.texts();
-        Ok((parser.schema, texts))
+        Ok((parser.schema, texts, parser.names))
     }
 }
 
@@ -116,6 +118,7 @@ impl Parser {
         let mut properties = properties(json, &OF_TYPE);
         properties.retain(|(key, _)| word != "enum" || key != "default");
         let aliases = texts(json, "aliases")?;
+        self.names.count(name.len() + aliases.len() * namespace.len())?;
         let at = self.add(Type {
             // Until its fields are read, which may name it.
             kind: Kind::Record { fields: Vec::new(), is_error: false },

@@ -34,17 +34,23 @@ impl Avro {
             return Ok(Shape::Json);
         }
         outer.push(at);
-        let mut inner = |at: usize| self.shape_of(at, outer, types);
+        let mut inner = |at: usize, types: &mut Types| self.shape_of(at, outer, types);
         let members = match &of_type.kind {
-            Kind::Array(items) => Err(Shape::List(Box::new(inner(*items)?))),
-            Kind::Map(values) => Err(Shape::Map(Box::new(inner(*values)?))),
+            Kind::Array(items) => Err(Shape::List(Box::new(inner(*items, types)?))),
+            Kind::Map(values) => Err(Shape::Map(Box::new(inner(*values, types)?))),
             Kind::Record { fields, .. } => Ok(fields
                 .iter()
-                .map(|field| Ok(self.field_member(of_type, field, inner(field.of_type)?)))
+                .map(|field| {
+                    let shape = inner(field.of_type, types)?;
+                    types.member(self.field_member(of_type, field, shape))
+                })
                 .collect::<Result<Vec<_>>>()?),
             _ => Ok(self
                 .choices(of_type)
-                .map(|at| Ok(self.branch_member(of_type, at, inner(at)?)))
+                .map(|at| {
+                    let shape = inner(at, types)?;
+                    types.member(self.branch_member(of_type, at, shape))
+                })
                 .collect::<Result<Vec<_>>>()?),
         };
         outer.pop();
@@ -110,8 +116,8 @@ impl<'a> Reader<'a, '_> {
         self.values.count(1)?;
         self.decoder.count_value()?;
         let (of_type, decoder) = (&self.schema.types[at], &mut self.decoder);
-        Ok(match (&of_type.kind, shape) {
-            (Kind::Union(branches), _) => self.union(of_type, branches, shape)?,
+        let datum = match (&of_type.kind, shape) {
+            (Kind::Union(branches), _) => return self.union(of_type, branches, shape),
             (_, Shape::Json) => Datum::Text(decoder.json(at)?.into()),
             (Kind::Record { fields, .. }, Shape::Struct(members)) => {
                 let mut row = Vec::with_capacity(fields.len());
@@ -151,7 +157,8 @@ impl<'a> Reader<'a, '_> {
             }
             (Kind::Null, _) => Datum::Null,
             _ => refuse!("the shape is not that of this schema"),
-        })
+        };
+        self.values.count_text(datum)
     }
 
     fn union(&mut self, union: &Type, branches: &[usize], shape: &Shape) -> Result<Datum<'a>> {

@@ -22,7 +22,7 @@ use self::graph::Graph;
 use self::metered::{Metered, MeteredNode};
 pub(crate) use self::rows::read_row;
 use crate::error::refuse;
-use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, check_memory, deeper};
+use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, Names, check_memory, deeper};
 use crate::ordered_json::Json;
 use crate::schema::{Texts, in_reference, json_too_large};
 use crate::wire::utf8;
@@ -49,6 +49,9 @@ const EXPLAINING_READS_MAX: usize = 50_000;
 const OBJECT_MEMORY: usize = 700;
 const VALUE_MEMORY: usize = 150;
 
+/// The length of a location that the estimate of a schema's memory includes already.
+const USUAL_LOCATION_BYTES: usize = 256;
+
 /// An upper bound for the stack that the library takes for each schema that it is inside of.
 const STACK_PER_LEVEL: usize = 24 << 10;
 
@@ -72,10 +75,13 @@ pub(crate) enum Formats {
 struct References(Arc<HashMap<String, Value>>);
 
 impl JsonSchema {
-    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts)> {
-        let json = Json::parse(text)?;
+    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts, Names)> {
+        let (json, mut names) = (Json::parse(text)?, Names::default());
+        let base_bytes = count_locations(&json, 0, &mut names)?;
         let document = |source: &Source| {
-            let mut value = Json::parse(&source.text).map_err(in_reference(source))?.to_value();
+            let json = Json::parse(&source.text).map_err(in_reference(source))?;
+            count_locations(&json, base_bytes, &mut names)?;
+            let mut value = json.to_value();
             lenient::repair(&mut value);
             Ok((lenient::escaped_uri(&source.name), value))
         };
@@ -111,7 +117,7 @@ impl JsonSchema {
             normalized: json.sorted().to_string(),
             identity: None,
         };
-        Ok((Self { graph, validators, title }, texts))
+        Ok((Self { graph, validators, title }, texts, names))
     }
 
     pub(crate) fn title(&self) -> Option<&str> {
@@ -184,6 +190,22 @@ impl Retrieve for References {
     }
 }
 
+/// The library keeps the location of every keyword, which has the ids and the keys of all its parents.
+/// `outer` is the length of that of `json`. Returns the most that ids add to it.
+fn count_locations(json: &Json, outer: usize, names: &mut Names) -> Result<usize> {
+    let ids = ["$id", "id"].map(|key| json.get(key).and_then(Json::as_str).map_or(0, str::len));
+    let (id, mut inner_ids) = (ids[0] + ids[1], 0);
+    let items = if let Json::List(items) = json { &items[..] } else { &[] };
+    let is_schema = |item: &&Json| matches!(item, Json::Object(_) | Json::Scalar(Value::Bool(_)));
+    let members = json.members().iter().map(|(key, value)| (key.len(), value));
+    for (key_bytes, value) in members.chain(items.iter().filter(is_schema).map(|item| (1, item))) {
+        let location = outer + id + 1 + key_bytes;
+        names.count(location.saturating_sub(USUAL_LOCATION_BYTES))?;
+        inner_ids = inner_ids.max(count_locations(value, location, names)?);
+    }
+    Ok(id + inner_ids)
+}
+
 /// Runs `work` with the stack for so many levels of the library's recursion.
 fn with_levels<T>(levels: usize, work: impl FnOnce() -> T) -> T {
     let bytes = (levels + 8) * STACK_PER_LEVEL;
@@ -204,6 +226,12 @@ pub(crate) fn read_exactly(bytes: &[u8]) -> Result<Json> {
 
 /// The depth of a document, unless it is nested too deeply or would take too much memory.
 fn checked_depth(bytes: &[u8]) -> Result<usize> {
+    let (depth, memory) = measure(bytes)?;
+    check_memory(memory).map(|()| depth)
+}
+
+/// The depth of a document, and an upper bound for its memory when it is parsed.
+pub(crate) fn measure(bytes: &[u8]) -> Result<(usize, usize)> {
     let (mut depth, mut deepest, mut memory) = (0, 0, bytes.len());
     let (mut in_string, mut is_escaped) = (false, false);
     for byte in bytes {
@@ -224,7 +252,7 @@ fn checked_depth(bytes: &[u8]) -> Result<usize> {
         }
     }
     debug_assert!(deepest <= DEPTH_MAX);
-    check_memory(memory).map(|()| deepest)
+    Ok((deepest, memory))
 }
 
 fn invalid_json(error: serde_json::Error) -> Error {

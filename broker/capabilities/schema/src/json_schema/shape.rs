@@ -73,7 +73,8 @@ impl Graph {
         }
         let mut members = Vec::new();
         for (name, schemas) in properties {
-            members.push(Member::new(name, self.shape(&schemas, outer, types)?));
+            let shape = self.shape(&schemas, outer, types)?;
+            members.push(types.member(Member::new(name, shape))?);
         }
         let is_closed = |node: &&Node| {
             self.nodes[node.child("additionalProperties")].is_nothing

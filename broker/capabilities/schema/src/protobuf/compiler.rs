@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
-use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
+use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto};
 use prost_reflect::{
     DescriptorError, DescriptorPool, DynamicMessage, FileDescriptor, ReflectMessage as _, Value,
 };
@@ -13,6 +13,7 @@ use super::indexes::{Counting, NOTICE, is_disputed};
 use super::printer::{Maps, print};
 use super::{Protobuf, built_in};
 use crate::error::refuse;
+use crate::limits::Names;
 use crate::schema::{Texts, in_reference};
 use crate::{Error, Result, Source};
 
@@ -29,21 +30,23 @@ const NESTING_MAX: usize = 40;
 pub(super) type WrittenTypes = HashMap<String, String>;
 
 impl Protobuf {
-    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts)> {
-        let mut imports = DescriptorPool::new();
+    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<(Self, Texts, Names)> {
+        let (mut imports, mut names) = (DescriptorPool::new(), Names::default());
         for source in references {
             if imports.get_file_by_name(&source.name).is_none() {
-                add(&mut imports, &source.name, &source.text).map_err(in_reference(source))?;
+                add(&mut imports, &source.name, &source.text, &mut names)
+                    .map_err(in_reference(source))?;
             }
         }
+        let mut imported_names = names.clone();
         let Added { mut file, written, spells_out_maps } =
-            add(&mut imports.clone(), OWN_NAME, text)?;
+            add(&mut imports.clone(), OWN_NAME, text, &mut names)?;
         let is_disputed = is_disputed(&file);
         let maps = if is_disputed && spells_out_maps { Maps::SpelledOut } else { Maps::Short };
         let mut canonical = print(&file, Some(&written), maps);
         if canonical != text.strip_suffix(NOTICE).unwrap_or(text) {
             // Only that text is stored, so it must be valid too.
-            file = add(&mut imports, OWN_NAME, &canonical)?.file;
+            file = add(&mut imports, OWN_NAME, &canonical, &mut imported_names)?.file;
         }
         let mut normalized = print(&file, None, Maps::Short);
         let is_either =
@@ -54,7 +57,7 @@ impl Protobuf {
             canonical += if maps == Maps::Short { NOTICE } else { "" };
         }
         let counting = if is_either { Counting::Either } else { Counting::WithEntries };
-        Ok((Self { file, counting }, Texts { canonical, normalized, identity }))
+        Ok((Self { file, counting }, Texts { canonical, normalized, identity }, names))
     }
 }
 
@@ -65,19 +68,21 @@ struct Added {
     spells_out_maps: bool,
 }
 
-fn add(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<Added> {
+fn add(pool: &mut DescriptorPool, name: &str, text: &str, names: &mut Names) -> Result<Added> {
     let (mut written, mut spells_out_maps) = (WrittenTypes::new(), true);
     let added = match descriptor(text)? {
         Some(mut message) => {
             message.set_field_by_name("name", Value::String(name.to_owned()));
             message.clear_field_by_name("source_code_info");
             let file: FileDescriptorProto = message.transcode_to().map_err(Error::new)?;
+            count_names(&file, names)?;
             add_built_in(pool, &file.dependency)?;
             // From bytes, because the typed descriptor drops custom options.
             pool.decode_file_descriptor_proto(&message.encode_to_vec()[..])
         }
         None => {
             let mut file = syntax_tree(name, text)?;
+            count_names(&file, names)?;
             add_built_in(pool, &file.dependency)?;
             collect_types(file.package(), &file.message_type, &mut written);
             spells_out_maps = file.message_type.iter().any(has_written_entry);
@@ -99,6 +104,31 @@ fn add(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<Added> {
     Ok(Added { file, written, spells_out_maps })
 }
 
+/// The library keeps the full name of every definition, which begins with that of its scope.
+fn count_names(file: &FileDescriptorProto, names: &mut Names) -> Result<()> {
+    let package = file.package().len();
+    for service in &file.service {
+        names.count((package + service.name().len()) * (1 + service.method.len()))?;
+    }
+    count_scope(package, file.extension.len(), (&file.message_type, &file.enum_type), names)
+}
+
+/// `scope` is the length of the name of a package or a message, which has `fields` besides its types.
+fn count_scope(
+    scope: usize,
+    fields: usize,
+    (messages, enums): (&[DescriptorProto], &[EnumDescriptorProto]),
+    names: &mut Names,
+) -> Result<()> {
+    let symbols: usize = enums.iter().map(|of| of.value.len()).sum();
+    names.count(scope * (fields + messages.len() + enums.len() + symbols))?;
+    messages.iter().try_for_each(|message| {
+        let fields = message.field.len() + message.extension.len() + message.oneof_decl.len();
+        let types = (&message.nested_type[..], &message.enum_type[..]);
+        count_scope(scope + 1 + message.name().len(), fields, types, names)
+    })
+}
+
 /// The parser leaves the options that are in the text uninterpreted, unlike those that it adds.
 fn has_written_entry(message: &DescriptorProto) -> bool {
     let options = message.options.iter().flat_map(|options| &options.uninterpreted_option);
@@ -112,7 +142,7 @@ fn add_built_in(pool: &mut DescriptorPool, imports: &[String]) -> Result<()> {
             continue;
         }
         if let Some(text) = built_in::text(name) {
-            add(pool, name, &text)?;
+            add(pool, name, &text, &mut Names::default())?;
         } else if let Some(file) = DescriptorPool::global().get_file_by_name(name) {
             let file = file.file_descriptor_proto();
             add_built_in(pool, &file.dependency)?;

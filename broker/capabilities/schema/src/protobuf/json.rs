@@ -4,17 +4,19 @@ use std::io;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost_reflect::{DynamicMessage, ReflectMessage as _, SerializeOptions, Value};
+use serde::de::DeserializeOwned;
 use serde_json::{Map, json};
 
 use super::rows::key_text;
-use crate::limits::JSON_BYTES_MAX;
+use crate::json_schema::measure;
+use crate::limits::{JSON_BYTES_MAX, check_memory};
 use crate::schema::json_too_large;
 use crate::{Error, Result};
 
 pub(super) fn to_json(message: &DynamicMessage) -> Result<String> {
     match serialized(message) {
         Err(error) if error.is_io() => Err(json_too_large()),
-        Err(_) => Ok(field_by_field(message)?.to_string()),
+        Err(_) => Ok(field_by_field(message, &mut 0)?.to_string()),
         Ok(json) => String::from_utf8(json).map_err(Error::new),
     }
 }
@@ -41,39 +43,53 @@ fn serialized(message: &DynamicMessage) -> serde_json::Result<Vec<u8>> {
 }
 
 /// For a message with an `Any` whose type the schema lacks, which the library refuses as a whole.
-fn field_by_field(message: &DynamicMessage) -> Result<serde_json::Value> {
-    let of_library = |message| serialized(message).and_then(|json| serde_json::from_slice(&json));
+/// `memory` is that of all parts so far, each of which repeats the names of its fields.
+fn field_by_field(message: &DynamicMessage, memory: &mut usize) -> Result<serde_json::Value> {
     let descriptor = message.descriptor();
     if descriptor.full_name() == "google.protobuf.Any" {
         let [url, value] = [1, 2].map(|number| message.get_field_by_number(number));
         let value =
             value.as_ref().and_then(|of| of.as_bytes()).map(|of| BASE64_STANDARD.encode(of));
         let url = url.as_ref().and_then(|of| of.as_str());
-        return Ok(of_library(message).unwrap_or_else(|_| json!({ "@type": url, "value": value })));
+        return match serialized(message) {
+            Err(error) if !error.is_io() => Ok(json!({ "@type": url, "value": value })),
+            json => parsed(json, memory),
+        };
     }
     if descriptor.package_name() == "google.protobuf" {
-        return of_library(message).map_err(Error::new);
+        return parsed(serialized(message), memory);
     }
     let (mut scalars, mut nested) = (DynamicMessage::new(descriptor), Map::new());
     for (field, value) in message.fields() {
-        match of_messages(value) {
-            Some(json) => drop(nested.insert(field.name().to_owned(), json?)),
+        match of_messages(value, memory) {
+            Some(json) => {
+                *memory += field.name().len();
+                nested.insert(field.name().to_owned(), json?);
+            }
             None => scalars.set_field(&field, value.clone()),
         }
     }
-    let mut members: Map<_, _> =
-        serialized(&scalars).and_then(|json| serde_json::from_slice(&json)).map_err(Error::new)?;
+    let mut members: Map<_, _> = parsed(serialized(&scalars), memory)?;
     members.extend(nested);
     Ok(members.into())
 }
 
+fn parsed<T: DeserializeOwned>(json: serde_json::Result<Vec<u8>>, memory: &mut usize) -> Result<T> {
+    let json =
+        json.map_err(|error| if error.is_io() { json_too_large() } else { Error::new(error) })?;
+    *memory += measure(&json)?.1;
+    check_memory(*memory)?;
+    serde_json::from_slice(&json).map_err(Error::new)
+}
+
 /// `None` unless the value is a message, or a list or a map of them.
-fn of_messages(value: &Value) -> Option<Result<serde_json::Value>> {
+fn of_messages(value: &Value, memory: &mut usize) -> Option<Result<serde_json::Value>> {
     match value {
-        Value::Message(message) => Some(field_by_field(message)),
-        Value::List(items) => items.iter().map(of_messages).collect(),
+        Value::Message(message) => Some(field_by_field(message, memory)),
+        Value::List(items) => items.iter().map(|item| of_messages(item, memory)).collect(),
         Value::Map(entries) => {
-            let entry = |(key, of)| Some(of_messages(of)?.map(|json| (key_text(key), json)));
+            let entry =
+                |(key, of)| Some(of_messages(of, memory)?.map(|json| (key_text(key), json)));
             entries.iter().map(entry).collect()
         }
         _ => None,

@@ -49,7 +49,8 @@ fn message_shape(
         };
         let (owner, number) = (Some(name.to_owned()), Some(field.number()));
         let is_implicit = !field.supports_presence();
-        members.push(Member { owner, number, is_implicit, ..Member::new(field.name(), shape) });
+        let member = Member { owner, number, is_implicit, ..Member::new(field.name(), shape) };
+        members.push(types.member(member)?);
     }
     outer.pop();
     Ok(Shape::Struct(members))
@@ -141,9 +142,10 @@ fn of_message(
             if descriptor.package_name() == "confluent.type" =>
         {
             let bytes = field(1).and_then(|value| value.as_bytes().cloned()).unwrap_or_default();
-            rows::decimal(if bytes.is_empty() { &[0] } else { &bytes }, number(3).into(), shape)
+            let bytes = if bytes.is_empty() { &[0] } else { &bytes[..] };
+            values.count_text(rows::decimal(bytes, number(3).into(), shape)?)
         }
-        Shape::Json => Ok(Datum::Text(to_json(message)?.into())),
+        Shape::Json => values.count_text(Datum::Text(to_json(message)?.into())),
         Shape::Timestamp => {
             let seconds = field(1).and_then(|value| value.as_i64()).unwrap_or(0);
             let nanos = number(2);
@@ -174,7 +176,7 @@ fn of_value(
     values: &mut Values,
 ) -> Result<Datum<'static>> {
     values.count(1)?;
-    Ok(match (value, shape) {
+    let datum = match (value, shape) {
         (Value::Bool(value), _) => Datum::Boolean(*value),
         (Value::I32(number), _) | (Value::EnumNumber(number), Shape::Int) => Datum::Int(*number),
         (Value::I64(number), _) => Datum::Long(*number),
@@ -188,7 +190,7 @@ fn of_value(
             let known = kind.as_enum().and_then(|symbols| symbols.get_value(*number));
             Datum::Text(known.map_or_else(|| number.to_string(), |of| of.name().to_owned()).into())
         }
-        (Value::Message(message), _) => of_message(message, shape, values)?,
+        (Value::Message(message), _) => return of_message(message, shape, values),
         (Value::List(items), Shape::List(item)) => {
             let items = items.iter().map(|value| of_value(value, kind, item, values));
             Datum::List(items.collect::<Result<_>>()?)
@@ -201,7 +203,8 @@ fn of_value(
             rows::map(entries.into_iter().map(entry).collect::<Result<_>>()?)
         }
         _ => refuse!("the shape is not that of this schema"),
-    })
+    };
+    values.count_text(datum)
 }
 
 pub(super) fn key_text(key: &MapKey) -> String {

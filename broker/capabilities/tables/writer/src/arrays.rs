@@ -23,6 +23,9 @@ const BATCH_BYTES: usize = 4 << 20;
 /// The memory of a value or a null besides its text, at most.
 const VALUE_BYTES: usize = 8;
 
+/// The values and nulls that the lists and maps of one row may have in all their columns.
+pub(crate) const CELLS_MAX: usize = 1 << 22;
+
 static HEADERS_BINDING: LazyLock<Binding> = LazyLock::new(|| Binding::pairs(Binding::Scalar));
 
 /// What the common columns hold.
@@ -55,6 +58,9 @@ struct Column {
     ends: Vec<usize>,
     /// The members of a struct, or the items of a list or a map.
     children: Vec<Self>,
+    /// The columns that get a value or a null whenever this one does.
+    width: usize,
+    has_lists: bool,
 }
 
 pub(crate) fn bytes(bytes: Option<&[u8]>) -> Datum<'_> {
@@ -107,6 +113,12 @@ impl Rows {
         }
     }
 
+    /// Whether a decoded key or value is within [`CELLS_MAX`]. Each item of a list fills all columns of
+    /// the list's struct, even if it is null, or its schema has only one of them.
+    pub(crate) fn can_hold(&self, binding: &Binding, datum: &Datum<'_>) -> bool {
+        cells_in_members(&self.columns, datum, binding) <= CELLS_MAX
+    }
+
     /// Returns the number of columns that it has filled.
     fn append_envelope(&mut self, envelope: &Envelope<'_>) -> usize {
         let micros =
@@ -148,16 +160,34 @@ fn member<'a, 'b>(
     bound.get(at)?.as_ref().map(|(index, binding)| (&members[*index], binding))
 }
 
+/// The cells that the items of all lists within a struct would take.
+fn cells_in_members(columns: &[Column], datum: &Datum<'_>, binding: &Binding) -> usize {
+    let with_lists = columns.iter().enumerate().filter(|(_, column)| column.has_lists);
+    let cells = |(at, column): (usize, &Column)| {
+        member(datum, binding, at).map_or(0, |(datum, binding)| column.cells(datum, binding))
+    };
+    with_lists.map(cells).sum()
+}
+
 impl Column {
     fn new(data_type: &DataType) -> Self {
-        let children = match data_type {
+        let children: Vec<Self> = match data_type {
             DataType::Struct(fields) => {
                 fields.iter().map(|field| Self::new(field.data_type())).collect()
             }
             DataType::List(item) | DataType::Map(item, _) => vec![Self::new(item.data_type())],
             _ => Vec::new(),
         };
+        let (width, has_lists) = match data_type {
+            DataType::Struct(_) => (
+                children.iter().map(|child| child.width).sum(),
+                children.iter().any(|child| child.has_lists),
+            ),
+            _ => (1, !children.is_empty()),
+        };
         Self {
+            width,
+            has_lists,
             data_type: data_type.clone(),
             nulls: NullBufferBuilder::new(0),
             values: MutableBuffer::new(0),
@@ -165,6 +195,18 @@ impl Column {
             ends: Vec::new(),
             children,
         }
+    }
+
+    /// The cells that the items of all lists within a value would take.
+    fn cells(&self, datum: &Datum<'_>, binding: &Binding) -> usize {
+        let (Datum::List(items), Binding::List(binding), [child]) =
+            (datum, binding, &self.children[..])
+        else {
+            return cells_in_members(&self.children, datum, binding);
+        };
+        let nested = if child.has_lists { &items[..] } else { &[] };
+        items.len() * child.width
+            + nested.iter().map(|item| child.cells(item, binding)).sum::<usize>()
     }
 
     /// Returns an estimate of the memory that it has taken.
@@ -241,5 +283,32 @@ impl Column {
         };
         let children = self.children.iter_mut().map(Self::finish).collect::<Result<_>>()?;
         Ok(data.buffers(buffers).child_data(children).build()?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow_schema::Field;
+
+    use super::*;
+
+    #[test]
+    fn a_null_item_counts_with_all_columns_of_its_struct() {
+        let list_of = |item| DataType::new_list(item, true);
+        let fields = (0..1_024).map(|at| Field::new(format!("f{at}"), DataType::Int64, true));
+        let column = Column::new(&list_of(list_of(DataType::Struct(fields.collect()))));
+        let rows = Rows {
+            schema: Arc::new(arrow_schema::Schema::empty()),
+            columns: vec![column],
+            bytes: 0,
+        };
+        let list = |item| Binding::List(Box::new(item));
+        let binding = Binding::Struct(vec![Some((0, list(list(Binding::Struct(Vec::new())))))]);
+        let row = |nulls| {
+            let inner = Datum::List(vec![Datum::Null; nulls]);
+            Datum::Struct(vec![Datum::List(vec![inner; 2])])
+        };
+        assert!(rows.can_hold(&binding, &row(2_047)));
+        assert!(!rows.can_hold(&binding, &row(2_048)));
     }
 }

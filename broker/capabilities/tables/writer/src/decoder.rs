@@ -22,6 +22,9 @@ use crate::version::LogPoint;
 const CACHE_BYTES_MAX: usize = 32 << 20;
 const ENTRY_BYTES: usize = 1 << 10;
 
+/// The copies of its shape that a plan can have.
+const SHAPES_MAX: usize = 3;
+
 const KEY_COLUMN: &str = "kafka_decoded_key";
 const VALUE_COLUMN: &str = "value";
 
@@ -224,7 +227,8 @@ impl<'a> Decoder<'a> {
                 plan => plan.map(Arc::new).map_err(Into::into),
             };
             // Only so many are kept, because any record can name another message.
-            self.bytes += ENTRY_BYTES;
+            self.bytes +=
+                ENTRY_BYTES + plan.as_ref().map_or(0, |plan| SHAPES_MAX * plan.format.memory());
             if self.bytes > CACHE_BYTES_MAX {
                 known.plans.clear();
             }

@@ -13,7 +13,7 @@ use strandline_schema::rows::Datum;
 use strandline_table_protocol::{Call, Definition, Mode, Report};
 use tokio::time::Instant;
 
-use crate::arrays::{self, Envelope, Rows};
+use crate::arrays::{self, CELLS_MAX, Envelope, Rows};
 use crate::columns::Columns;
 use crate::decoder::{Decoded, Decoder, Prepared};
 use crate::differences::{Cause, Differences};
@@ -353,7 +353,7 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
         (key, value): (&'r Prepared<'_>, &'r Prepared<'_>),
     ) -> Result<[Option<Decoded<'r>>; 2], String> {
         let Definition { is_upsert, has_topic_keys, is_debezium, .. } = *self.definition;
-        match (record.key, record.value) {
+        let parts = match (record.key, record.value) {
             (None, _) if is_debezium => {
                 Err("the event has no key: its table has no primary key, or was truncated"
                     .to_owned())
@@ -364,7 +364,11 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
                 Ok([key.read(Part::Key).ok().flatten(), None])
             }
             _ => value.read(Part::Value).and_then(|value| Ok([key.read(Part::Key)?, value])),
+        }?;
+        if !parts.iter().flatten().all(|of| self.rows.can_hold(&of.plan.binding, &of.members)) {
+            return Err(format!("its lists would fill more than {CELLS_MAX} cells of the table"));
         }
+        Ok(parts)
     }
 
     /// Returns the version of an event that has to be rejected, because it lacks a value.
