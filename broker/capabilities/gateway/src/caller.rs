@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use axum::http::HeaderMap;
+use strandline_admin_api::TENANT_HEADER;
 use strandline_client::Forwarder;
 use strandline_metadata::Topic;
 use strandline_protocol::ApiKey;
@@ -71,6 +72,12 @@ pub(crate) enum Effort {
 impl Caller {
     pub(crate) async fn admit(connection: &Arc<Connection>, headers: HeaderMap) -> Result<Self> {
         let login = connection.entrance.admit(&headers).await?;
+        // Without this check, an operator who names a tenant would use their own topic of that name.
+        if headers.get_all(TENANT_HEADER).iter().any(|name| *name != *login.tenant.name()) {
+            return Err(Kind::Forbidden.because(
+                "only a tenant's own users can read and write its records; omit Strandline-Tenant",
+            ));
+        }
         let crowded = || Kind::Unavailable.because("too many concurrent HTTP requests; try again");
         let slot = connection.entrance.occupy(&login.tenant).ok_or_else(crowded)?;
         let account = login.gateway.options.tenancy.account(&login.tenant);

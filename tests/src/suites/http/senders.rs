@@ -27,6 +27,8 @@ pub(super) fn run(run: &mut Run, broker: &Broker) -> Result<()> {
     run.check("a timestamp in seconds is refused, not deleted", seconds(&api, broker));
     run.check("a webhook keeps its headers, but no login", webhook(&api));
     run.check("each event of a log shipper is a record", shippers(&api));
+    run.check("a body without lines is not split", not_lines(&api));
+    run.check("one URL takes all modes of CloudEvents", event_modes(&api));
     run.check("a line that is too large writes no other line", large_line(&api, broker));
     run.check("a refused write creates no topic", no_topic(&api));
     run.check("schema ids are checked as by the REST Proxy", schema_ids(&api));
@@ -113,6 +115,49 @@ fn shippers(api: &Api) -> Result<()> {
         let sender = api.clone().with(&format!("Content-Encoding: {encoding}"));
         sender.expect(status, &format!("POST {}", own("lines")), &json!("not compressed"))?;
     }
+    Ok(())
+}
+
+fn not_lines(api: &Api) -> Result<()> {
+    let path = records_path("garbage", "split=True");
+    let wide = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (content_type, body) in [
+        ("application/gzip", compress(Codec::Gzip, b"a\nb\n")?),
+        ("text/plain", wide("\u{feff}a\r\nb\r\n")),
+        ("text/plain; charset=UTF-16LE", wide("日本\n語")),
+    ] {
+        let answer = api.post_bytes(&path, content_type, &body)?;
+        ensure!(answer.status == 415, "{content_type}: {answer:?}");
+    }
+    ensure!(api.status_of(&records_path("garbage", ""))? == 404, "something was written");
+    Ok(())
+}
+
+fn event_modes(api: &Api) -> Result<()> {
+    let binary = api.clone().with("ce-source: /My%20Shop");
+    for (sender, query, content_type, body) in [
+        (&binary, "split=true", JSON, "[1, 2]"),
+        (&binary, "split=true", JSON, ""),
+        (api, "split=true", "application/cloudevents+json", "{\n}"),
+        (api, "split=true", "application/cloudevents-batch+json", "[{}, {}]"),
+        (api, "", "application/cloudevents-batch+json", "[{}, {}]"),
+    ] {
+        let answer = sender.post(
+            &records_path("modes", &format!("partition=0&{query}")),
+            content_type,
+            body,
+        )?;
+        ensure!(answer.status == 200, "{body}: {answer:?}");
+    }
+    let stored = api.read_all("modes", "", None)?.records;
+    let expected = ["[1, 2]", "", "{\n}", "{}", "{}", "[{}, {}]"].map(|value| json!([value]));
+    ensure_same(&fields(&stored, &["value"]), &expected)?;
+    let source = json!(["ce_source", "/My%20Shop"]);
+    ensure!(
+        stored[0]["headers"].as_array().is_some_and(|all| all.contains(&source)),
+        "{}",
+        stored[0]
+    );
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 //! CloudEvents are mapped from their HTTP binding to their Kafka binding, both of version 1.0.
 
 use axum::http::HeaderMap;
+use fluent_uri::UriRef;
 use percent_encoding::percent_decode;
 use strandline_schema::Part;
 
@@ -16,16 +17,22 @@ pub(super) const PARTITION_KEY: &[u8] = b"ce_partitionkey";
 const EVENT: &str = "application/cloudevents+json";
 const EVENT_BATCH: &str = "application/cloudevents-batch+json";
 
+/// The attributes that SDKs parse as URIs.
+const URI_ATTRIBUTES: [&str; 2] = ["dataschema", "source"];
+
 /// A proxy may add a login that the sender does not know, and must not be able to read from a topic.
-const CREDENTIAL_WORDS: [&str; 9] = [
+const CREDENTIAL_WORDS: [&str; 12] = [
     "apikey",
     "authentication",
     "authorization",
     "cookie",
     "credential",
     "jwt",
+    "oidc",
+    "passwd",
     "password",
     "secret",
+    "sessionid",
     "token",
 ];
 
@@ -35,6 +42,15 @@ const PUBLIC_KEYS: [&str; 3] = ["eventkey", "idempotencykey", "partitionkey"];
 /// Whether the body is the data of a CloudEvent in binary mode.
 pub(super) fn has_event_attributes(request: &HeaderMap) -> bool {
     request.keys().any(|name| name.as_str().starts_with("ce-"))
+}
+
+/// Whether the request is a CloudEvent whose body cannot be several: it is in binary mode, or in
+/// another format than JSON. The sender chooses the mode, and not whoever has configured the URL.
+pub(super) fn is_one_event(request: &HeaderMap, media_type: &str) -> bool {
+    match media_type.starts_with("application/cloudevents") {
+        true => !media_type.ends_with("+json"),
+        false => has_event_attributes(request),
+    }
 }
 
 /// The attributes and the content type of a CloudEvent, and the headers that `keep` names.
@@ -58,7 +74,8 @@ pub(super) fn kept(
         }
         let is_event_type = name == "content-type" && (is_binary || is_structured);
         if let Some(attribute) = name.strip_prefix("ce-").filter(|_| is_binary) {
-            kept.push((format!("ce_{attribute}").into_bytes(), Some(decode_attribute(value))));
+            let value = decode_attribute(value, URI_ATTRIBUTES.contains(&attribute));
+            kept.push((format!("ce_{attribute}").into_bytes(), Some(value)));
         } else if is_event_type && is_split && media_type == EVENT_BATCH {
             kept.push((name.into(), Some(EVENT.into())));
         } else if is_event_type || names.iter().any(|wanted| wanted == name) {
@@ -94,9 +111,9 @@ fn may_hold_credentials(name: &str) -> bool {
         || (letters.ends_with("key") && !is_public)
 }
 
-/// Removes quotes, and then percent-encoding. Older SDKs do not encode, so a value stays as it is if the
-/// result would not be UTF-8.
-fn decode_attribute(value: &[u8]) -> Vec<u8> {
+/// Removes quotes, and then percent-encoding. The SDKs for Java and Go do not encode, so a value stays
+/// as it is if the result would not be UTF-8, or not the URI that it has to be.
+fn decode_attribute(value: &[u8], is_uri: bool) -> Vec<u8> {
     let mut text = value.to_vec();
     if let [b'"', quoted @ .., b'"'] = value {
         text.clear();
@@ -109,7 +126,8 @@ fn decode_attribute(value: &[u8]) -> Vec<u8> {
         }
     }
     let decoded: Vec<u8> = percent_decode(&text).collect();
-    if str::from_utf8(&decoded).is_ok() { decoded } else { text }
+    let is_valid = str::from_utf8(&decoded).is_ok_and(|it| !is_uri || UriRef::parse(it).is_ok());
+    if is_valid { decoded } else { text }
 }
 
 #[cfg(test)]
@@ -158,6 +176,23 @@ mod tests {
     }
 
     #[test]
+    fn a_uri_stays_one_whether_its_sender_encodes_it_or_not() {
+        for (sent, stored) in [
+            ("https://shop.example/My%20Shop", "https://shop.example/My%20Shop"),
+            ("https://shop.example/My%2520Shop", "https://shop.example/My%20Shop"),
+            ("https%3A%2F%2Fshop.example", "https://shop.example"),
+            ("/100%25", "/100%25"),
+            ("/a%7Cb", "/a%7Cb"),
+        ] {
+            for name in URI_ATTRIBUTES {
+                let line = format!("ce-{name}: {sent}");
+                let request = [line.as_str(), "Content-Type: text/plain"];
+                assert_eq!(mapped(&request, "", false).unwrap()[0], format!("ce_{name}={stored}"));
+            }
+        }
+    }
+
+    #[test]
     fn no_header_describes_bytes_that_are_not_stored() {
         let request = ["Content-Type: application/json", "Content-Encoding: gzip", "ce-id: 1"];
         assert_eq!(mapped(&request, "schema=value", false).unwrap(), ["ce_id=1"]);
@@ -184,6 +219,9 @@ mod tests {
             "X-Gitlab-Token",
             "X_Api_Key",
             "X-Auth",
+            "X-Amzn-Oidc-Data",
+            "X-Session-Id",
+            "X-Passwd",
             "X-Auth-Key",
             "X-Functions-Key",
             "Ocp-Apim-Subscription-Key",

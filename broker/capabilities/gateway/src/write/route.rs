@@ -10,9 +10,9 @@ use strandline_admin::json_record::JsonRecord;
 use strandline_admin::timestamp::instant;
 use strandline_security::Operation;
 
-use super::headers::{PARTITION_KEY, has_event_attributes, kept};
+use super::headers::{PARTITION_KEY, has_event_attributes, is_one_event, kept};
 use super::record::{HEADERS_MAX, check_headers};
-use super::split::split;
+use super::split::{check_charset, split};
 use super::validation::validate;
 use super::{
     Api, Destination, Header, Outcome, RECORD_BYTES, Record, SchemaChoice, check_count, deliver,
@@ -35,7 +35,8 @@ const SCHEMA: Parameter = Parameter::new(
 const SPLIT: Parameter = Parameter::new(
     "split",
     "boolean",
-    "Write each line of the body as a value, or with `application/json` each item of its array.",
+    "Write each line of the body as a value, or with `application/json` each item of its array. \
+     A CloudEvent in binary mode stays one record.",
 );
 
 pub(crate) const PARAMETERS: &[Parameter] = &[
@@ -80,7 +81,7 @@ pub(crate) async fn post(
     for &part in parts {
         let encoder =
             Box::pin(SchemaChoice::default().encoder(&caller, &destination, part)).await?;
-        records = encode(&caller, Api::Own, encoder, part, records).await?;
+        records = encode(&caller, Api::Own, encoder, part, records, &mut memory).await?;
     }
     let records = Arc::new(records);
     // A shipper sends a refused body again. Its records share their key and their timestamp, so a rule
@@ -99,7 +100,12 @@ pub(crate) async fn post(
 impl Form {
     fn of(caller: &Caller, query: &Query) -> Result<Self> {
         let media_type = caller.media_type();
-        let is_split = query.get("split", str::parse::<bool>)?.unwrap_or(false);
+        // Python's libraries send `True`.
+        let is_split = query.get("split", |text| text.to_ascii_lowercase().parse::<bool>())?;
+        let is_split = is_split == Some(true) && !is_one_event(&caller.headers, &media_type);
+        if is_split {
+            check_charset(&caller.header("content-type").unwrap_or_default())?;
+        }
         let has_lines = matches!(
             &*media_type,
             "application/x-ndjson"

@@ -3,8 +3,32 @@
 use serde_json::value::RawValue;
 
 use super::{Record, check_count};
-use crate::error::Result;
+use crate::error::{Error, Kind, Result};
 use crate::json::{items, without_bom};
+
+const GZIP_ADVICE: &str = "gzip; send it with Content-Encoding: gzip";
+const WIDE_ADVICE: &str = "UTF-16 or UTF-32; convert it to UTF-8";
+
+/// The first bytes of what has no lines, although it has bytes that look like line breaks.
+const NOT_LINES: [(&[u8], &str); 14] = [
+    (b"\x1f\x8b", GZIP_ADVICE),
+    (b"\xff\xfe", WIDE_ADVICE),
+    (b"\xfe\xff", WIDE_ADVICE),
+    (b"\0\0\xfe\xff", WIDE_ADVICE),
+    (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
+    (b"\x50\x2a\x4d\x18", "compressed with zstd"),
+    (b"\x78\x9c", "compressed with zlib"),
+    (b"\x04\x22\x4d\x18", "compressed with lz4"),
+    (b"\xff\x06\0\0sNaPpY", "compressed with snappy"),
+    (b"\xfd7zXZ", "compressed with xz"),
+    (b"BZh91AY", "compressed with bzip2"),
+    (b"PK\x03\x04", "a ZIP archive"),
+    (b"PAR1\x15", "a Parquet file"),
+    (b"Obj\x01", "an Avro container"),
+];
+
+/// The bytes at the start of a body by which wide characters without a byte order mark are recognized.
+const SAMPLE_BYTES: usize = 16;
 
 /// A copy of `shared` for each value, which keeps its bytes and so is never a tombstone. A body without
 /// values is no error, because a shipper would send it again forever.
@@ -14,6 +38,7 @@ pub(super) fn split(
     shared: &Record,
     records_max: usize,
 ) -> Result<Vec<Record>> {
+    check_start(body)?;
     let body = without_bom(body);
     let values: Vec<&[u8]> = if is_json {
         json_values(body, records_max)?.into_iter().map(|json| json.get().as_bytes()).collect()
@@ -29,6 +54,31 @@ pub(super) fn split(
     Ok(values.into_iter().map(record).collect())
 }
 
+/// Refuses the character sets in which a line break is more than one byte.
+pub(super) fn check_charset(content_type: &str) -> Result<()> {
+    let parameters = content_type.to_ascii_lowercase().replace([' ', '"', '-'], "");
+    let mut charsets = parameters.split(';').filter_map(|it| it.strip_prefix("charset="));
+    let is_wide = |name: &str| ["utf16", "utf32", "ucs"].iter().any(|it| name.starts_with(it));
+    if charsets.any(is_wide) { Err(not_lines(WIDE_ADVICE)) } else { Ok(()) }
+}
+
+/// Senders often name no type or a wrong one, so the bytes decide. A log can have stray zeros.
+fn check_start(body: &[u8]) -> Result<()> {
+    if let Some((_, what)) = NOT_LINES.iter().find(|(magic, _)| body.starts_with(magic)) {
+        return Err(not_lines(what));
+    }
+    let sample = &body[..body.len().min(SAMPLE_BYTES)];
+    let is_wide = |width: usize| {
+        let is_padded = |unit: &[u8]| unit.iter().filter(|byte| **byte != 0).count() == 1;
+        sample.len() >= 2 * width && sample.chunks_exact(width).all(is_padded)
+    };
+    if is_wide(2) || is_wide(4) { Err(not_lines(WIDE_ADVICE)) } else { Ok(()) }
+}
+
+fn not_lines(what: &str) -> Error {
+    Kind::UnsupportedMediaType.because(format!("split=true needs text, but the body is {what}"))
+}
+
 /// The items of an array, or else the values that follow each other.
 fn json_values(body: &[u8], max: usize) -> Result<Vec<&RawValue>> {
     if body.trim_ascii_start().starts_with(b"[") {
@@ -40,6 +90,8 @@ fn json_values(body: &[u8], max: usize) -> Result<Vec<&RawValue>> {
 
 #[cfg(test)]
 mod tests {
+    use strandline_protocol::compression::{Codec, compress};
+
     use super::*;
 
     /// The values joined by `|`, or the status of the error.
@@ -62,6 +114,29 @@ mod tests {
         ] {
             assert_eq!(values(body, is_json), Ok(expected.to_owned()), "{body}");
         }
+    }
+
+    #[test]
+    fn compressed_and_wide_text_is_not_cut_into_pieces() {
+        let status = |body: &[u8]| {
+            let records = split(body, false, &Record::default(), 9);
+            records.map(|records| records.len()).map_err(|error| error.kind.status())
+        };
+        for codec in [Codec::Gzip, Codec::Zstd, Codec::Lz4] {
+            assert_eq!(status(&compress(codec, b"a\nb\n").unwrap()), Err(415), "{codec:?}");
+        }
+        for text in ["\u{feff}日本\nb", "one\ntwo"] {
+            for unit in [u16::to_le_bytes, u16::to_be_bytes] {
+                assert_eq!(status(&Vec::from_iter(text.encode_utf16().flat_map(unit))), Err(415));
+            }
+            let wide = text.chars().flat_map(|it| u32::from(it).to_be_bytes());
+            assert_eq!(status(&Vec::from_iter(wide)), Err(415));
+        }
+        for log in [&b"gr\xfcn\nb"[..], b"\0\0\0\0\0\0\0\0a\nb"] {
+            assert_eq!(status(log), Ok(2));
+        }
+        assert!(check_charset("text/plain; Charset=\"UTF-16LE\"").is_err());
+        assert!(check_charset("text/plain; charset=utf-8").is_ok());
     }
 
     #[test]
