@@ -6,11 +6,14 @@ use std::io::IsTerminal as _;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use strandline_admin::terminal::escaped;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{DIAGNOSTICS_FORMAT, DIAGNOSTICS_LEVEL};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
+use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::EnvFilter;
+use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 
@@ -67,6 +70,17 @@ impl Visit for Line {
     }
 }
 
+/// The usual text of the fields of an event, which can have names that tenants have chosen.
+struct EscapedFields;
+
+impl<'a> FormatFields<'a> for EscapedFields {
+    fn format_fields<R: RecordFields>(&self, mut writer: Writer<'a>, fields: R) -> fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        writer.write_str(&escaped(&text))
+    }
+}
+
 /// Starts logging to standard error according to the settings. `RUST_LOG` overrides the level. Only the
 /// first call in a process has an effect.
 pub fn start(settings: &Settings) -> Warnings {
@@ -85,7 +99,7 @@ pub fn start(settings: &Settings) -> Warnings {
         registry.with(print.json()).try_init()
     } else {
         let ansi = std::io::stderr().is_terminal();
-        registry.with(print.with_target(false).with_ansi(ansi)).try_init()
+        registry.with(print.with_target(false).with_ansi(ansi).fmt_fields(EscapedFields)).try_init()
     };
     // Only tests call it twice.
     drop(started);

@@ -1,10 +1,14 @@
 //! Prints results and messages, as text or JSON.
+//!
+//! All text is [`escaped`] here, so commands need not know which of their words others have chosen.
+//! Only the contents of records are printed elsewhere.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use serde_json::Value;
 pub(super) use strandline_admin::answer::assignment;
+use strandline_admin::terminal::escaped;
 use strandline_client::ClientError;
 
 use super::arguments::{BOOTSTRAP, DataFormat};
@@ -18,23 +22,37 @@ pub(super) const TERMINATED: u8 = 143;
 /// # Errors
 /// If standard output is closed.
 pub(super) fn line(text: impl AsRef<str>) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    out.write_all(text.as_ref().as_bytes())?;
-    out.write_all(b"\n")
+    self::text(&format!("{}\n", text.as_ref()))
 }
 
-/// Prints text as it is.
+/// Prints text without adding a line end.
 ///
 /// # Errors
 /// If standard output is closed.
 pub(super) fn text(text: &str) -> io::Result<()> {
-    io::stdout().lock().write_all(text.as_bytes())
+    io::stdout().lock().write_all(escaped(text).as_bytes())
+}
+
+/// Moves the cursor to the top of the screen, and clears it.
+pub(super) fn clear_screen() -> io::Result<()> {
+    io::stdout().lock().write_all(b"\x1b[H\x1b[J")
 }
 
 /// Prints a message that is not part of the result.
 pub(super) fn note(text: impl AsRef<str>) {
+    to_standard_error(&format!("{}\n", text.as_ref()));
+}
+
+/// Replaces the current line of standard error, which must be a terminal.
+pub(super) fn overwrite(text: &str) {
+    let _ = io::stderr().write_all(b"\r");
+    to_standard_error(text);
+    let _ = io::stderr().write_all(b"\x1b[K");
+}
+
+fn to_standard_error(text: &str) {
     // Ignored: standard error is closed.
-    let _ = writeln!(io::stderr(), "{}", text.as_ref());
+    let _ = io::stderr().write_all(escaped(text).as_bytes());
 }
 
 /// Prints the command's error on one line and returns the exit code. A closed output pipe, as with
@@ -56,7 +74,7 @@ pub(super) fn confirm(question: &str) -> bool {
     if !io::stdin().is_terminal() {
         return false;
     }
-    let _ = write!(io::stderr(), "{question} [y/N] ");
+    to_standard_error(&format!("{question} [y/N] "));
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).is_ok()
         && matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
@@ -90,9 +108,7 @@ pub(super) fn objects(columns: &[&str], rows: &[Vec<Value>]) -> Value {
 
 /// Prints a value as JSON.
 pub(super) fn json(value: &Value) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    serde_json::to_writer_pretty(&mut out, value)?;
-    out.write_all(b"\n")
+    line(serde_json::to_string_pretty(value)?)
 }
 
 /// Prints the result of a command: `result` as JSON, with the message on standard error, or else only
@@ -153,11 +169,9 @@ pub(super) fn changed(format: DataFormat, text: impl AsRef<str>) -> io::Result<(
     }
 }
 
-/// Text from clients, without characters that a terminal would act on.
+/// Text from clients that has to stay on one line, or whose width must be known.
 pub(super) fn printable(text: &str) -> String {
-    let escaped =
-        |c: char| if c.is_control() { c.escape_default().collect() } else { c.to_string() };
-    text.chars().map(escaped).collect()
+    escaped(&text.replace('\n', "\\n").replace('\t', "\\t")).into_owned()
 }
 
 /// A value as a table cell.

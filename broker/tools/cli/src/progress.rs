@@ -1,7 +1,9 @@
 //! The progress indicator of long-running commands.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
+
+use super::output::overwrite;
 
 /// Time between two updates of a count of records.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -17,14 +19,13 @@ impl ProgressLine {
     pub(super) fn show(&mut self, text: &str) {
         self.is_shown = io::stderr().is_terminal();
         if self.is_shown {
-            // Ignored: standard error is closed.
-            let _ = write!(io::stderr(), "\r{text} \x1b[K");
+            overwrite(&format!("{text} "));
         }
     }
 
     pub(super) fn clear(&mut self) {
         if std::mem::take(&mut self.is_shown) {
-            let _ = write!(io::stderr(), "\r\x1b[K");
+            overwrite("");
         }
     }
 }

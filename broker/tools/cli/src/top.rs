@@ -17,13 +17,10 @@ use strandline_admin_api::types::{
 
 use super::admin::AdminPort;
 use super::arguments::{DataFormat, Top};
-use super::output::{line, note, table, text};
+use super::output::{clear_screen, line, note, table};
 
 /// An update that takes longer is reported as failed, so that old figures do not look current.
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Moves the cursor to the top of the screen, and clears it.
-const CLEAR: &str = "\x1b[H\x1b[J";
 
 /// Lines of the screen that are not rows.
 const HEADING_LINES: usize = 6;
@@ -52,7 +49,9 @@ pub(super) async fn run(arguments: Top) -> Result<()> {
         tokio::time::sleep(arguments.interval).await;
         let read = read(&admin).await;
         let traffic = read_traffic(&admin, &mut sees_brokers).await;
-        text(if is_screen { CLEAR } else { "" })?;
+        if is_screen {
+            clear_screen()?;
+        }
         let (counters, mut groups) = match read {
             Err(error) if arguments.count.is_none() => {
                 note(format!("{error:#}; retrying"));
