@@ -12,8 +12,8 @@ use strandline_admin_api::types::{ForgetValues, Forgotten, GetIdentity, Operatio
 use strandline_metrics::topic_label;
 use strandline_registry::client::Client as Registry;
 
-pub(crate) use self::keys::KeyEncoding;
 use self::keys::Match;
+pub(crate) use self::keys::{EqualKeys, KeyEncoding};
 use super::admin::AdminPort;
 use super::arguments::{AdminTarget, DataFormat, ForgetKey};
 use super::command_config::check_same_cluster;
@@ -31,7 +31,8 @@ pub(super) async fn run(
         let client = target.bootstrap.connect().await?;
         let cluster_id = Registry::new(&port, None).cluster_id().await?;
         check_same_cluster(&cluster_id, &client, "the brokers").await?;
-        let finding = tombstones::find(&client, target, topic, text, key.key_encoding);
+        let finding =
+            tombstones::find(&client, target, topic, text, key.key_encoding, key.equal_keys);
         let matches = Box::pin(finding).await?;
         if key.dry_run {
             return preview(topic, &matches, format);

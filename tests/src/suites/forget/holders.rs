@@ -41,6 +41,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("a clone is named, also after its deletion", clone(&site));
     run.check("--key deletes nobody else", super::keys::integers(&site));
     run.check("--key finds a key by its schema", super::keys::schemas(&site));
+    run.check("--key reports keys that are equal as JSON", super::keys::equal_as_json(&site));
     run.check("a tenant learns who does the rest", super::keys::of_tenant(&site));
     run.check("the operator gets full names", super::keys::full_names(&site));
     run.check("every listed point restores", points_restore(&mut site));

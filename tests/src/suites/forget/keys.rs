@@ -80,6 +80,18 @@ pub(super) fn schemas(site: &Site) -> Result<()> {
     expect_deleted(site, OPERATOR, "avro", &[&other])
 }
 
+pub(super) fn equal_as_json(site: &Site) -> Result<()> {
+    let [java, python, other] = [r#"{"id":17}"#, r#"{"id": 17}"#, r#"{"id":18}"#];
+    create(site, OPERATOR, "spaced", &[java, python, other].map(str::as_bytes))?;
+    let run = |options: &str| forget(site, OPERATOR, &format!("spaced --key {java} {options}"));
+    for options in ["--dry-run", "--wait"] {
+        expect_failure(&run(options)?, &[python, "--equal-keys delete"])?;
+    }
+    expect_deleted(site, OPERATOR, "spaced", &[])?;
+    run("--equal-keys delete --wait")?.succeeded()?;
+    expect_deleted(site, OPERATOR, "spaced", &[python, java].map(str::as_bytes))
+}
+
 pub(super) fn of_tenant(site: &Site) -> Result<()> {
     site.create_tenant("acme", None)?;
     create(site, OWNER, "people", &[b"ann", b"bob"])?;

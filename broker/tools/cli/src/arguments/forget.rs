@@ -3,7 +3,7 @@
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
-use crate::forget::KeyEncoding;
+use crate::forget::{EqualKeys, KeyEncoding};
 
 #[derive(Debug, Args)]
 pub(crate) struct ForgetKey {
@@ -14,6 +14,10 @@ pub(crate) struct ForgetKey {
     /// are all text
     #[arg(long, value_name = "ENCODING", requires = "key", value_parser = encoding())]
     pub(crate) key_encoding: Option<KeyEncoding>,
+    /// What to do with keys that are equal to --key as JSON, but are written differently [default:
+    /// list them, and delete nothing]
+    #[arg(long, value_name = "CHOICE", requires = "key")]
+    pub(crate) equal_keys: Option<EqualKeys>,
     /// Only show what would be done, such as which stored keys --key would delete
     #[arg(long)]
     pub(crate) dry_run: bool,

@@ -1,13 +1,14 @@
 //! Decides which stored keys a text means. No I/O.
 //!
 //! The text `1234` has the same bytes as the integer 825373492, and nothing in a record says which
-//! of them it has. A search may show both, but a deletion must not guess.
+//! of them it has. A search may show both, but a deletion must not guess. Nor does it guess whether
+//! `{"id":17}` and `{"id": 17}` are one person: to compaction, they are two keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
 use strandline_admin::encoding::{Encoding, is_text};
-use strandline_schema::{Framed, Part, SchemaId};
+use strandline_schema::{Framed, JsonValue, Part, SchemaId};
 
 use crate::output::printable;
 
@@ -34,6 +35,13 @@ impl KeyEncoding {
     }
 }
 
+/// The user's choice about keys that are equal to the text only as JSON.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum EqualKeys {
+    Delete,
+    Keep,
+}
+
 /// The key of one record.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct StoredKey<'a> {
@@ -58,6 +66,8 @@ pub(super) struct Match {
     pub(super) bytes: Vec<u8>,
     /// What the bytes are in that encoding.
     pub(super) text: String,
+    /// Whether it is equal to the text only as JSON.
+    is_respelled: bool,
     /// The partitions that have it, each with the header that names its schema.
     pub(super) partitions: BTreeMap<i32, Option<Vec<u8>>>,
 }
@@ -85,6 +95,8 @@ impl Match {
 #[derive(Debug)]
 pub(super) struct KeySearch<'a> {
     text: &'a str,
+    /// The value of the text, if it is JSON.
+    json: Option<JsonValue>,
     named: Option<KeyEncoding>,
     /// The bytes of the text in each plain encoding that is tried.
     wanted: Vec<(Encoding, Vec<u8>)>,
@@ -105,7 +117,8 @@ impl<'a> KeySearch<'a> {
         };
         ensure!(!text.is_empty(), "the key is empty");
         let (matches, lengths) = (BTreeMap::new(), BTreeSet::new());
-        Ok(Self { text, named, wanted, matches, are_all_text: true, lengths, schema: None })
+        let json = JsonValue::parse(text.as_bytes());
+        Ok(Self { text, json, named, wanted, matches, are_all_text: true, lengths, schema: None })
     }
 
     pub(super) fn add(&mut self, partition: i32, key: StoredKey<'_>) {
@@ -113,21 +126,27 @@ impl<'a> KeySearch<'a> {
         self.schema = key.schema().filter(|id| is_first || self.schema == Some(*id));
         self.are_all_text &= key.header.is_none() && is_text(key.bytes);
         self.lengths.insert(key.bytes.len());
-        let mut found = |encoding: KeyEncoding, text: String| {
+        let mut found = |encoding: KeyEncoding, text: String, is_respelled| {
             let bytes = key.bytes.to_vec();
             let entry = self.matches.entry((encoding.name(), bytes.clone()));
-            let new = || Match { encoding, bytes, text, partitions: BTreeMap::new() };
+            let new = || Match { encoding, bytes, text, is_respelled, partitions: BTreeMap::new() };
             entry.or_insert_with(new).partitions.insert(partition, key.header.map(<[u8]>::to_vec));
         };
         for (encoding, _) in self.wanted.iter().filter(|(_, bytes)| bytes == key.bytes) {
-            found(KeyEncoding::Plain(*encoding), encoding.decode(key.bytes).unwrap_or_default());
+            let text = encoding.decode(key.bytes).unwrap_or_default();
+            found(KeyEncoding::Plain(*encoding), text, false);
         }
-        let is_wanted = |json: &&str| {
-            *json == self.text
-                || serde_json::from_str::<String>(json).is_ok_and(|it| it == self.text)
-        };
-        if let Some(json) = key.json.filter(is_wanted) {
-            found(KeyEncoding::Schema, json.to_owned());
+        let is_equal = |json: &[u8]| self.json.is_some() && JsonValue::parse(json) == self.json;
+        if key.bytes != self.text.as_bytes() && is_equal(key.bytes) {
+            let text = String::from_utf8_lossy(key.bytes).into_owned();
+            found(KeyEncoding::Plain(Encoding::Text), text, true);
+        }
+        if let Some(json) = key.json {
+            let is_exact = json == self.text
+                || serde_json::from_str::<String>(json).is_ok_and(|it| it == self.text);
+            if is_exact || is_equal(json.as_bytes()) {
+                found(KeyEncoding::Schema, json.to_owned(), !is_exact);
+            }
         }
     }
 
@@ -136,7 +155,10 @@ impl<'a> KeySearch<'a> {
     /// Integers always leave doubt: any four or eight bytes are one, so a length proves nothing.
     fn encoding(&self) -> Option<KeyEncoding> {
         let all_have = |length: usize| self.lengths.iter().eq([&length]);
-        let decoded = self.matches.values().filter(|it| it.encoding == KeyEncoding::Schema);
+        let decoded = self
+            .matches
+            .values()
+            .filter(|it| it.encoding == KeyEncoding::Schema && !it.is_respelled);
         let may_be_integer = |(encoding, bytes): &(Encoding, Vec<u8>)| {
             matches!(encoding, Encoding::Int32 | Encoding::Int64) && all_have(bytes.len())
         };
@@ -153,16 +175,20 @@ impl<'a> KeySearch<'a> {
         }
     }
 
-    /// The keys to delete.
+    /// The keys to delete, and the equal ones that the user has chosen to keep.
     ///
     /// # Errors
     /// If there are none, or they might be those of somebody else.
-    pub(super) fn finish(self, topic: &str) -> Result<Vec<Match>> {
+    pub(super) fn finish(
+        self,
+        topic: &str,
+        choice: Option<EqualKeys>,
+    ) -> Result<(Vec<Match>, Vec<Match>)> {
         let encoding = self.encoding();
         let (meant, others): (Vec<_>, Vec<_>) =
             self.matches.into_values().partition(|it| Some(it.encoding) == encoding);
         if !meant.is_empty() {
-            return Ok(meant);
+            return confirmed(meant, choice);
         }
         let absent = match encoding {
             Some(encoding) => format!("no record of {topic} has this key as {}", encoding.name()),
@@ -180,6 +206,19 @@ impl<'a> KeySearch<'a> {
             lines.join("\n  ")
         )
     }
+}
+
+fn confirmed(meant: Vec<Match>, choice: Option<EqualKeys>) -> Result<(Vec<Match>, Vec<Match>)> {
+    let is_deleted = |key: &Match| !key.is_respelled || choice == Some(EqualKeys::Delete);
+    let (deleted, kept): (Vec<_>, Vec<_>) = meant.into_iter().partition(is_deleted);
+    let alternative = if deleted.is_empty() { "" } else { ", or --equal-keys keep to leave them" };
+    ensure!(
+        kept.is_empty() || (choice.is_some() && !deleted.is_empty()),
+        "nothing was written, because these keys are equal to it as JSON, but are written \
+         differently:\n  {}\nAdd --equal-keys delete to include them{alternative}",
+        kept.iter().map(Match::describe).collect::<Vec<_>>().join("\n  ")
+    );
+    Ok((deleted, kept))
 }
 
 #[cfg(test)]
@@ -200,7 +239,7 @@ mod tests {
     fn deleted(text: &str, named: Option<KeyEncoding>, keys: &[StoredKey<'_>]) -> Result<String> {
         let mut search = KeySearch::new(text, named)?;
         keys.iter().for_each(|key| search.add(0, *key));
-        Ok(search.finish("t")?.iter().map(Match::hex).collect::<Vec<_>>().join(" "))
+        Ok(search.finish("t", None)?.0.iter().map(Match::hex).collect::<Vec<_>>().join(" "))
     }
 
     #[test]
@@ -257,6 +296,36 @@ mod tests {
         assert!(deleted("a", None, &[old, new]).is_err());
         let found = deleted("a", Some(KeyEncoding::Schema), &[old, new]);
         assert_eq!(found.unwrap(), "00000000010261 00000000020261");
+    }
+
+    #[test]
+    fn keys_that_are_equal_as_json_are_deleted_only_by_choice() {
+        let exact = r#"{"a":"é","id":17}"#;
+        let equal = [r#"{"a": "é", "id": 17}"#, r#"{"id":1.70e1,"a":"\u00e9"}"#];
+        let all = [equal[0], exact, r#"{"a":"é","id":17.0000000000000000001}"#, equal[1]];
+        for prefix in ["", "\0\0\0\0\x01"] {
+            let texts = |stored: &[&str], choice| {
+                let mut search = KeySearch::new(exact, None)?;
+                for json in stored {
+                    let bytes = format!("{prefix}{json}").into_bytes();
+                    let json = (!prefix.is_empty()).then_some(*json);
+                    search.add(0, StoredKey { bytes: &bytes, header: None, json });
+                }
+                let (deleted, kept) = search.finish("t", choice)?;
+                anyhow::Ok(
+                    [deleted, kept].map(|keys| Vec::from_iter(keys.into_iter().map(|it| it.text))),
+                )
+            };
+            let refusal = texts(&all, None).unwrap_err().to_string();
+            assert!(equal.iter().all(|key| refusal.contains(key)), "{refusal}");
+            assert_eq!(texts(&all, Some(EqualKeys::Keep)).unwrap(), [&[exact][..], &equal]);
+            assert_eq!(
+                texts(&all, Some(EqualKeys::Delete)).unwrap()[0],
+                [equal[0], exact, equal[1]]
+            );
+            let refusal = texts(&equal, Some(EqualKeys::Keep)).unwrap_err().to_string();
+            assert!(refusal.contains("--equal-keys delete"), "{refusal}");
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ use strandline_registry::client::RemoteDecoder;
 use strandline_schema::{Framed, Part, SchemaId};
 use strandline_settings::topic_settings::CLEANUP_POLICY;
 
-use super::keys::{KeyEncoding, KeySearch, Match, StoredKey};
+use super::keys::{EqualKeys, KeyEncoding, KeySearch, Match, StoredKey};
 use crate::arguments::AdminTarget;
 use crate::consume::partitions_to_read;
 use crate::output::note;
@@ -30,6 +30,7 @@ pub(super) async fn find(
     topic: &str,
     key: &str,
     named: Option<KeyEncoding>,
+    equal_keys: Option<EqualKeys>,
 ) -> Result<Vec<Match>> {
     let mut search = KeySearch::new(key, named)?;
     let partitions = partitions_to_read(client, topic, &target.bootstrap).await?;
@@ -58,7 +59,14 @@ pub(super) async fn find(
     if let Some(failure) = schemas.failure {
         note(format!("warning: some keys seem to have a schema, but do not decode: {failure}"));
     }
-    search.finish(topic)
+    let (deleted, kept) = search.finish(topic, equal_keys)?;
+    for key in kept {
+        note(format!(
+            "warning: this key is equal as JSON, and keeps its value: {}",
+            key.describe()
+        ));
+    }
+    Ok(deleted)
 }
 
 pub(super) async fn write(client: &Client, topic: &str, matches: &[Match]) -> Result<()> {
