@@ -68,6 +68,8 @@ pub(crate) struct Inner {
     pub(crate) followed_offsets: Mutex<FollowedOffsets>,
     /// By link.
     pub(crate) group_configs: Mutex<BTreeMap<String, CopiedConfigs>>,
+    /// By link: the subjects with encryption rules when this broker last read its source.
+    pub(crate) encrypted_subjects: Mutex<BTreeMap<String, Vec<String>>>,
 }
 
 /// Runs links and handles admin requests for them. Clones share their state.
@@ -257,6 +259,7 @@ impl Inner {
             committing,
             followed_offsets: Mutex::default(),
             group_configs: Mutex::default(),
+            encrypted_subjects: Mutex::default(),
         }
     }
 

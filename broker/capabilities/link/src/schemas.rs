@@ -3,6 +3,7 @@
 //! Records have the ids of their schemas, so ids are kept. Any record can have any id, so all subjects
 //! are copied, except those of the topics that are written to here.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -132,12 +133,27 @@ impl Inner {
         *known = Box::pin(source.read(known)).await?;
         let context = link.client.get(CONTEXT_PROPERTY).unwrap_or_default();
         // The link's patterns can also match the beginning of a subject that belongs to no topic.
-        Ok(known.renamed(context, |topic, part| {
+        let dump = known.renamed(context, |topic, part| {
             let is_topic = |name: &String| {
                 matches!(part, "key" | "value") || self.states.named(name).is_some()
             };
             link.local_name(topic).filter(is_topic)
-        }))
+        });
+        let encrypted = dump.encrypted_subjects().into_iter().collect();
+        self.encrypted_subjects.lock().insert(link.name.clone(), encrypted);
+        Ok(dump)
+    }
+
+    /// The subjects whose encryption keys stay in the source. Reading it again would lengthen a
+    /// cutover, so this uses the last read, and the schemas that the controller has copied since.
+    pub(crate) async fn encrypted_subjects(&self, link: &Definition) -> Result<BTreeSet<String>> {
+        let last_read = || self.encrypted_subjects.lock().get(&link.name).cloned();
+        if last_read().is_none() && self.states.written_by(&link.name).is_empty() {
+            self.read_all_schemas(link, &mut Dump::default()).await?;
+        }
+        let mut subjects = self.registry().encrypted_subjects().await?;
+        subjects.extend(last_read().unwrap_or_default());
+        Ok(subjects)
     }
 
     pub(crate) fn registry(&self) -> Client {

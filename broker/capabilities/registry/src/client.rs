@@ -1,6 +1,6 @@
 //! A client of this cluster's registry, through the admin port or within a broker.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -14,6 +14,7 @@ use strandline_schema::limits::REFERENCES_MAX;
 use strandline_schema::rows::{Member, MessageChoice, RowFormat, Shape, Typing};
 use strandline_schema::{Framed, Level, Part, Schema, SchemaId, Source};
 
+use crate::contracts::ENCRYPTION_RULES;
 use crate::copy::{Batch, Report};
 use crate::records::{bytes_of, name_of};
 use crate::subject::{context_name, context_of, join, qualify};
@@ -90,6 +91,17 @@ impl Client {
             if with_deleted { self.get(&listed(true)).await? } else { Vec::new() };
         let by_subject = all.into_iter().chain(live).map(|of| (of.subject.clone(), of));
         Ok(by_subject.collect::<std::collections::BTreeMap<_, _>>().into_values().collect())
+    }
+
+    /// The subjects of which any version has an encryption rule.
+    pub async fn encrypted_subjects(&self) -> Result<BTreeSet<String>> {
+        let mut subjects = BTreeSet::new();
+        for rule in ENCRYPTION_RULES {
+            let target = format!("/schemas?withText=false&deleted=true&ruleType={rule}");
+            let versions: Vec<Document> = self.get(&target).await?;
+            subjects.extend(versions.into_iter().filter_map(|version| version.subject));
+        }
+        Ok(subjects)
     }
 
     /// All versions of a subject, without their texts.

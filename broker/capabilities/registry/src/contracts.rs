@@ -22,6 +22,9 @@ const RULE_MODES: [(&str, [&str; 3]); 3] = [
     ("encodingRules", ["WRITE", "READ", "WRITEREAD"]),
 ];
 
+/// The types of the rules whose data keys Confluent keeps in its DEK registry, which this one lacks.
+pub(crate) const ENCRYPTION_RULES: [&str; 2] = ["ENCRYPT", "ENCRYPT_PAYLOAD"];
+
 fn property<'a>(metadata: Option<&'a Value>, name: &str) -> Option<&'a str> {
     metadata?["properties"][name].as_str()
 }
@@ -90,7 +93,15 @@ pub(crate) fn check_rules(rule_set: Option<&Value>) -> Result<()> {
 
 /// Whether a stored rule set has a rule of this type.
 pub(crate) fn has_rule_type(rule_set: &[u8], wanted: &str) -> bool {
-    let rule_set = read_json(rule_set).unwrap_or_default();
-    let mut rules = RULE_MODES.iter().filter_map(|(list, _)| rule_set[list].as_array()).flatten();
-    rules.any(|rule| rule["type"] == wanted)
+    rule_types(&read_json(rule_set).unwrap_or_default()).any(|of| of == wanted)
+}
+
+/// Whether serializers encrypt records with this rule set.
+pub(crate) fn encrypts(rule_set: &Value) -> bool {
+    rule_types(rule_set).any(|of| ENCRYPTION_RULES.contains(&of))
+}
+
+fn rule_types(rule_set: &Value) -> impl Iterator<Item = &str> {
+    let rules = RULE_MODES.iter().filter_map(|(list, _)| rule_set[list].as_array()).flatten();
+    rules.filter_map(|rule| rule["type"].as_str())
 }

@@ -61,6 +61,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("import from a registry", moving::import(run.dir()));
     run.check("import from a topic", moving::import_topic(run.dir()));
     run.check("a link follows the source's registry", moving::link(run.dir()));
+    run.check("encryption keys are reported as left behind", moving::encryption_keys(run.dir()));
     run.check("a link into a context, and a clone", moving::link_into_context(run.dir()));
     run.check("links leave the subjects of writable topics alone", moving::waves(run.dir()));
     run.check("a context does not change how records decode", moving::contexts(run.dir()));

@@ -163,6 +163,35 @@ pub(super) fn link(dir: &Path) -> Result<()> {
     target.stop()
 }
 
+pub(super) fn encryption_keys(dir: &Path) -> Result<()> {
+    let (source, target) = (start(dir, "keys-source")?, start(dir, "keys-target")?);
+    source.run("topic create t")?;
+    for (subject, list, kind) in [
+        ("cards", "domainRules", "ENCRYPT"),
+        ("checked", "domainRules", "CEL"),
+        ("whole", "encodingRules", "ENCRYPT_PAYLOAD"),
+    ] {
+        let rule = json!({ "name": "r", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": kind });
+        let schema = record_schema([1]).to_string();
+        source.registry.register_document(
+            subject,
+            &json!({ "schema": schema, "ruleSet": { list: [rule] } }),
+        )?;
+    }
+    let (from, url) = (source.broker.bootstrap(), source.url());
+    for words in [
+        format!("schema import --from {url} --dry-run"),
+        format!("link create old --from {from} --topics t --schema-registry {url}"),
+        "link cutover t".to_owned(),
+        format!("schema import --from {url}"),
+    ] {
+        let said = target.command(&words)?.finish()?.succeeded()?.all();
+        ensure!(said.contains("encryption keys of the subjects cards, whole"), "{words}: {said}");
+    }
+    source.stop()?;
+    target.stop()
+}
+
 /// The id of the source's schema belongs to another one here.
 pub(super) fn link_into_context(dir: &Path) -> Result<()> {
     let source = start(dir, "context-source")?;

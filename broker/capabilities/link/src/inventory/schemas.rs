@@ -2,6 +2,7 @@
 //! without one, only the records show that there are schemas.
 
 use anyhow::{Context as _, Result};
+use strandline_registry::copy::KEYS_ADVICE;
 use strandline_schema::{Framed, Part, SchemaId};
 
 use super::{Inventory, Kind, SourceTopics, State};
@@ -15,7 +16,13 @@ impl Session {
     pub(super) async fn list_schemas(&self, topics: &SourceTopics<'_>, inventory: &mut Inventory) {
         if self.definition.has_registry() {
             let detail = "the schemas of the source's registry".to_owned();
-            return inventory.add(Kind::Schemas, State::Copied, detail);
+            inventory.add(Kind::Schemas, State::Copied, detail);
+            let read = Box::pin(self.inner.encrypted_subjects(&self.definition)).await;
+            let encrypted = inventory.check(Kind::Schemas, "the schemas' encryption rules", read);
+            let subjects = encrypted.iter().flatten().map(String::as_str);
+            return inventory.add_named(Kind::Schemas, State::NotCopied, subjects, |names| {
+                format!("the encryption keys of the subjects {names}: {KEYS_ADVICE}")
+            });
         }
         let mut checks = Vec::new();
         for (topic, bounds) in topics {

@@ -9,7 +9,7 @@ mod source_test;
 mod throttle;
 mod topic;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -21,10 +21,14 @@ pub use self::topic::TopicDump;
 use crate::associations::{Association, TOPIC};
 use crate::client::Client;
 use crate::subject::{GLOBAL, context_name, context_of, join, qualify};
-use crate::{Document, Result};
+use crate::{Document, Result, contracts};
 
 /// A request takes no more items once it has this many bytes.
 const BATCH_BYTES: usize = 256 << 10;
+
+/// What follows from leaving the keys of [`Dump::encrypted_subjects`] behind.
+pub const KEYS_ADVICE: &str = "their clients must keep using the source's registry, and what they \
+    have encrypted is lost if that is deleted";
 
 #[derive(Debug, Clone, Default)]
 pub struct Dump {
@@ -85,6 +89,14 @@ impl Dump {
     pub fn size(&self) -> (usize, usize) {
         let subjects: HashSet<_> = self.versions.keys().map(|(subject, _)| subject).collect();
         (subjects.len(), self.versions.len())
+    }
+
+    /// The subjects of which any version has an encryption rule. A dump lacks their data keys.
+    pub fn encrypted_subjects(&self) -> BTreeSet<String> {
+        let encrypts =
+            |version: &Document| version.rule_set.as_ref().is_some_and(contracts::encrypts);
+        let versions = self.versions.iter().filter(|(_, version)| encrypts(version));
+        versions.map(|((subject, _), _)| subject.clone()).collect()
     }
 
     /// The same with the default context moved to `context`, and topics renamed. `topic` returns the

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use percent_encoding::percent_decode_str;
+use reqwest::header::HeaderMap;
 use reqwest::{StatusCode, Url};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -46,6 +47,7 @@ pub struct Source {
     /// The bytes that may still be read.
     room: AtomicUsize,
     has_associations: AtomicBool,
+    has_answered: AtomicBool,
     on_throttle: fn(),
     first_throttle: Once,
 }
@@ -82,6 +84,7 @@ impl Source {
             http: builder.build()?,
             room: (SCHEMA_BYTES_MAX / if confinement.is_some() { 10 } else { 1 }).into(),
             has_associations: true.into(),
+            has_answered: false.into(),
             on_throttle: || {},
             first_throttle: Once::new(),
         })
@@ -206,27 +209,41 @@ impl Source {
         self.get(format!("/config/{}", segment(subject)).trim_end_matches('/')).await
     }
 
-    /// `None` for what does not exist. Waits for a rate limit, so that a read keeps its progress.
-    async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<Option<T>> {
-        let failed = |error: reqwest::Error| {
-            anyhow!("cannot read the schema registry {}: {}", self.base, cause(&error))
-        };
+    /// Waits for a rate limit and for a short outage, so that a read keeps its progress.
+    async fn respond(&self, target: &str) -> Result<(StatusCode, Vec<u8>)> {
+        let context = || format!("cannot read the schema registry {}", self.base);
         let mut throttle = Throttle::default();
-        let mut response = loop {
-            let response =
-                self.http.get(format!("{}{target}", self.base)).send().await.map_err(failed)?;
-            if response.status() != StatusCode::TOO_MANY_REQUESTS {
-                break response;
-            }
-            let pause = throttle
-                .next(response.headers())
-                .with_context(|| format!("cannot read the schema registry {}", self.base))?;
-            drop(response);
-            self.first_throttle.call_once(self.on_throttle);
+        loop {
+            let pause = match self.attempt(target).await {
+                Ok((StatusCode::TOO_MANY_REQUESTS, headers, _)) => {
+                    let pause = throttle.next(&headers).with_context(context)?;
+                    self.first_throttle.call_once(self.on_throttle);
+                    pause
+                }
+                Ok((status, headers, body)) => {
+                    let may_pass = matches!(status.as_u16(), 408 | 500 | 502..=504);
+                    match may_pass.then(|| throttle.after_failure(&headers)).flatten() {
+                        Some(pause) => pause,
+                        None => return Ok((status, body)),
+                    }
+                }
+                Err(error) => {
+                    let error: reqwest::Error = error.downcast()?;
+                    // A wrong address is reported at once, and a timeout has waited already.
+                    let may_pass = self.has_answered.load(Ordering::Relaxed) && !error.is_timeout();
+                    let pause = throttle.after_failure(&HeaderMap::new()).filter(|_| may_pass);
+                    pause.ok_or_else(|| anyhow!("{}: {}", context(), cause(&error)))?
+                }
+            };
             tokio::time::sleep(pause).await;
-        };
+        }
+    }
+
+    async fn attempt(&self, target: &str) -> Result<(StatusCode, HeaderMap, Vec<u8>)> {
+        let mut response = self.http.get(format!("{}{target}", self.base)).send().await?;
+        self.has_answered.store(true, Ordering::Relaxed);
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        while let Some(chunk) = response.chunk().await? {
             ensure!(
                 body.len() + chunk.len() <= RESPONSE_BYTES_MAX,
                 "a response of {} exceeds 8 MiB",
@@ -235,7 +252,13 @@ impl Source {
             self.spend(chunk.len())?;
             body.extend_from_slice(&chunk);
         }
-        match response.status() {
+        Ok((response.status(), std::mem::take(response.headers_mut()), body))
+    }
+
+    /// `None` for what does not exist.
+    async fn get<T: DeserializeOwned>(&self, target: &str) -> Result<Option<T>> {
+        let (status, body) = self.respond(target).await?;
+        match status {
             StatusCode::NOT_FOUND => Ok(None),
             StatusCode::OK => serde_json::from_slice(&body)
                 .map(Some)
@@ -264,7 +287,7 @@ impl Source {
     }
 }
 
-fn login_header(properties: &ClientProperties, url: &Url) -> Result<reqwest::header::HeaderMap> {
+fn login_header(properties: &ClientProperties, url: &Url) -> Result<HeaderMap> {
     use base64::prelude::{BASE64_STANDARD, Engine as _};
     let get =
         |name: &str| properties.get(&format!("{PREFIX}{name}")).or_else(|| properties.get(name));
@@ -275,7 +298,7 @@ fn login_header(properties: &ClientProperties, url: &Url) -> Result<reqwest::hea
     let login = match (get("bearer.auth.token"), basic) {
         (Some(token), _) => format!("Bearer {token}"),
         (None, Some(login)) => format!("Basic {}", BASE64_STANDARD.encode(login)),
-        (None, None) => return Ok(reqwest::header::HeaderMap::new()),
+        (None, None) => return Ok(HeaderMap::new()),
     };
     let mut value =
         reqwest::header::HeaderValue::try_from(login).context("invalid bearer.auth.token")?;

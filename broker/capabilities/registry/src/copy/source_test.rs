@@ -25,10 +25,17 @@ struct Mock {
     used: usize,
     served: Vec<String>,
     refusals: usize,
+    /// The statuses of the next requests for a version.
+    failures: Vec<StatusCode>,
 }
 
 impl Mock {
     fn answer(&mut self, uri: &Uri) -> Response {
+        if uri.path().ends_with("/versions/1")
+            && let Some(status) = self.failures.pop()
+        {
+            return status.into_response();
+        }
         if self.window_end.take_if(|end| *end <= Instant::now()).is_some() {
             self.used = 0;
         }
@@ -61,8 +68,8 @@ impl Mock {
     }
 }
 
-async fn read(seconds: u64) -> (anyhow::Result<Dump>, Mock) {
-    let mock = Arc::new(Mutex::new(Mock { seconds, ..Mock::default() }));
+async fn read(mock: Mock) -> (anyhow::Result<Dump>, Mock) {
+    let mock = Arc::new(Mutex::new(mock));
     let shared = Arc::clone(&mock);
     let answer = move |uri: Uri| std::future::ready(shared.lock().unwrap().answer(&uri));
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -79,7 +86,7 @@ async fn read(seconds: u64) -> (anyhow::Result<Dump>, Mock) {
 
 #[tokio::test]
 async fn a_rate_limit_delays_a_read_which_repeats_nothing() {
-    let (dump, mock) = read(1).await;
+    let (dump, mock) = read(Mock { seconds: 1, ..Mock::default() }).await;
     assert_eq!(dump.unwrap().size(), (SUBJECTS, SUBJECTS));
     assert_eq!(BTreeSet::from_iter(&mock.served).len(), mock.served.len());
     let windows = mock.served.len() / REQUESTS_PER_WINDOW;
@@ -88,6 +95,15 @@ async fn a_rate_limit_delays_a_read_which_repeats_nothing() {
 
 #[tokio::test]
 async fn a_read_fails_if_the_limit_lasts_too_long() {
-    let error = read(900).await.0.unwrap_err();
+    let error = read(Mock { seconds: 900, ..Mock::default() }).await.0.unwrap_err();
     assert_eq!(error.downcast_ref(), Some(&Throttled { pause: Duration::from_secs(900) }));
+}
+
+#[tokio::test]
+async fn a_read_survives_a_short_outage_but_not_a_refusal() {
+    let failures = vec![StatusCode::SERVICE_UNAVAILABLE, StatusCode::BAD_GATEWAY];
+    let (dump, mock) = read(Mock { failures, ..Mock::default() }).await;
+    assert_eq!((dump.unwrap().size(), mock.failures.len()), ((SUBJECTS, SUBJECTS), 0));
+    let (dump, _) = read(Mock { failures: vec![StatusCode::FORBIDDEN], ..Mock::default() }).await;
+    assert!(dump.unwrap_err().to_string().contains("403"));
 }

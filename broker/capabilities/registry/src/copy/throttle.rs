@@ -1,4 +1,4 @@
-//! Decides how long a request waits after the status 429. Performs no I/O.
+//! Decides how long a request waits after the status 429, or after a failure that may pass. Performs no I/O.
 
 use std::time::Duration;
 
@@ -6,6 +6,9 @@ use reqwest::header::HeaderMap;
 
 /// The pauses of one request in total.
 const WAIT_MAX: Duration = Duration::from_secs(300);
+
+/// The same while the registry is unavailable. It is shorter, because a link reports nothing meanwhile.
+const OUTAGE_MAX: Duration = Duration::from_secs(30);
 
 /// The headers have whole seconds, so they can say 0 before the limit has ended.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -32,6 +35,7 @@ pub struct Throttled {
 #[derive(Debug, Default)]
 pub(super) struct Throttle {
     waited: Duration,
+    outage: Duration,
 }
 
 impl Throttle {
@@ -42,6 +46,15 @@ impl Throttle {
             asked.unwrap_or_else(|| self.waited.min(BACKOFF_MAX)).clamp(PAUSE_MIN, PAUSE_MAX);
         self.waited += pause;
         if self.waited > WAIT_MAX { Err(Throttled { pause }) } else { Ok(pause) }
+    }
+
+    /// The pause after a failure that may pass; `None` once that has lasted too long.
+    pub(super) fn after_failure(&mut self, headers: &HeaderMap) -> Option<Duration> {
+        let left = OUTAGE_MAX.checked_sub(self.outage).filter(|left| !left.is_zero())?;
+        let pause =
+            requested(headers).unwrap_or_default().max(self.outage).max(PAUSE_MIN).min(left);
+        self.outage += pause;
+        Some(pause)
     }
 }
 
@@ -70,6 +83,15 @@ mod tests {
         assert_eq!(pause("7"), Ok(Duration::from_secs(7)));
         assert_eq!(pause("Sun, 06 Nov 1994 08:50:07 GMT"), Ok(Duration::from_secs(30)));
         assert_eq!(pause("18446744073709551615"), Err(Throttled { pause: PAUSE_MAX }));
+    }
+
+    #[test]
+    fn an_outage_is_awaited_for_a_limited_time() {
+        for (headers, first) in [(HeaderMap::new(), PAUSE_MIN), (headers("900"), OUTAGE_MAX)] {
+            let mut throttle = Throttle::default();
+            let pauses: Vec<_> = std::iter::from_fn(|| throttle.after_failure(&headers)).collect();
+            assert_eq!((pauses[0], pauses.iter().sum::<Duration>()), (first, OUTAGE_MAX));
+        }
     }
 
     #[test]

@@ -9,7 +9,9 @@ use strandline_admin::offsets::range;
 use strandline_admin::reading::{BATCH_BYTES_MAX, Reading};
 use strandline_client::{ClientProperties, Isolation};
 use strandline_registry::client::Client;
-use strandline_registry::copy::{Action, Dump, Report, Source, TopicDump, URL_PROPERTY};
+use strandline_registry::copy::{
+    Action, Dump, KEYS_ADVICE, Report, Source, TopicDump, URL_PROPERTY,
+};
 
 use crate::arguments::{Bootstrap, CommandConfig, DataFormat, SchemaImport};
 use crate::command_config::read_properties;
@@ -59,7 +61,19 @@ pub(super) async fn run(
             "verified: all {versions} versions of {subjects} subjects are here with their ids"
         ),
     });
-    let json = json!({ "subjects": subjects, "versions": versions, "changes": changes, "dry_run": import.dry_run });
+    let encrypted = Vec::from_iter(dump.encrypted_subjects());
+    if !encrypted.is_empty() {
+        let names = encrypted.join(", ");
+        note(format!("warning: the keys of encrypted subjects are not copied: {KEYS_ADVICE}"));
+        lines.push(format!("left behind: the encryption keys of the subjects {names}"));
+    }
+    let json = json!({
+        "subjects": subjects,
+        "versions": versions,
+        "changes": changes,
+        "keys_left_behind": encrypted,
+        "dry_run": import.dry_run,
+    });
     super::show(format, &json, &lines.join("\n"))
 }
 
