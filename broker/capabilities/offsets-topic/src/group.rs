@@ -1,11 +1,13 @@
 //! The records that a group has in the topic, as a function of the metadata.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use strandline_coordinator::streams::partitions_read;
 use strandline_metadata::records::{
     GroupMember, GroupMemberProtocol, GroupRecord, ModernGroupMember, TopicPartitionList,
 };
 use strandline_metadata::{ModernGroup, Tables, Topology};
+use strandline_protocol::codec::StrBytes;
 use strandline_protocol::subscription::CONSUMER;
 use strandline_security::{Namespace, Tenant};
 
@@ -60,34 +62,66 @@ impl Image<'_> {
         records
     }
 
-    /// Monitors skip the records that Kafka has for the newer protocols, and find owners only in this form.
+    /// Monitors skip the records that Kafka has for the newer protocols, and find owners only in this form
+    /// and with this protocol type.
     fn as_classic(&self, group: &ModernGroup) -> GroupRecord {
+        let members = group.members.values();
+        let members = match group.record.is_streams() {
+            true => {
+                let read = partitions_read(group, |name| {
+                    let topic = self.topology.topic_by_name("", name);
+                    topic.map_or(0, |topic| {
+                        i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)
+                    })
+                });
+                members.zip(read).map(|(member, read)| streams_member(member, read)).collect()
+            }
+            false => members.map(|member| self.consumer_member(member)).collect(),
+        };
         GroupRecord {
-            protocol_type: if group.record.is_streams() { "streams" } else { CONSUMER }.into(),
+            protocol_type: CONSUMER.into(),
             protocol_name: Some(BROKER_ASSIGNOR.into()),
             generation: group.record.epoch,
             state_timestamp: group.record.state_timestamp,
-            members: group.members.values().map(|member| self.as_classic_member(member)).collect(),
+            members,
             ..GroupRecord::default()
         }
     }
 
-    fn as_classic_member(&self, member: &ModernGroupMember) -> GroupMember {
+    fn consumer_member(&self, member: &ModernGroupMember) -> GroupMember {
         let name =
             |list: &TopicPartitionList| Some(self.topology.topic(&list.topic_id)?.name.clone());
         let assigned = member.assigned.iter();
         let assigned: Vec<_> =
             assigned.filter_map(|list| Some((name(list)?, &list.partitions[..]))).collect();
-        let metadata = format::subscription(&member.topic_names);
-        GroupMember {
-            member_id: member.member_id.clone(),
-            group_instance_id: member.instance_id.clone(),
-            client_id: member.client_id.clone(),
-            client_host: member.client_host.clone(),
-            session_timeout_ms: member.classic_session_timeout_ms,
-            rebalance_timeout_ms: member.rebalance_timeout_ms,
-            protocols: vec![GroupMemberProtocol { name: BROKER_ASSIGNOR.into(), metadata }],
-            assignment: format::assignment(&assigned),
-        }
+        classic_member(member, &member.topic_names, &assigned)
+    }
+}
+
+fn streams_member(
+    member: &ModernGroupMember,
+    read: BTreeMap<StrBytes, BTreeSet<i32>>,
+) -> GroupMember {
+    let (topics, partitions): (Vec<_>, Vec<_>) =
+        read.into_iter().map(|(topic, partitions)| (topic, Vec::from_iter(partitions))).unzip();
+    let assigned = topics.iter().cloned().zip(partitions.iter().map(Vec::as_slice));
+    classic_member(member, &topics, &Vec::from_iter(assigned))
+}
+
+fn classic_member(
+    member: &ModernGroupMember,
+    subscribed: &[StrBytes],
+    assigned: &[(StrBytes, &[i32])],
+) -> GroupMember {
+    let metadata = format::subscription(subscribed);
+    GroupMember {
+        member_id: member.member_id.clone(),
+        group_instance_id: member.instance_id.clone(),
+        client_id: member.client_id.clone(),
+        client_host: member.client_host.clone(),
+        session_timeout_ms: member.classic_session_timeout_ms,
+        rebalance_timeout_ms: member.rebalance_timeout_ms,
+        protocols: vec![GroupMemberProtocol { name: BROKER_ASSIGNOR.into(), metadata }],
+        assignment: format::assignment(assigned),
     }
 }

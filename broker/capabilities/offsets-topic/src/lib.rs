@@ -18,6 +18,7 @@
 //! | `group` | the records that a group has now |
 //! | `ledger` | what a log has, and what it needs next; a state machine without I/O |
 //! | `writer` | connects a ledger to a partition |
+//! | `replicas` | how the topic's replicas follow the size of the cluster; no I/O |
 //! | `publisher` | the job: creates the topic, follows leadership, and reports health |
 
 mod format;
@@ -26,6 +27,7 @@ mod ledger;
 #[cfg(test)]
 mod model_test;
 mod publisher;
+mod replicas;
 mod writer;
 
 pub use publisher::OffsetsTopic;

@@ -24,6 +24,7 @@ use strandline_supervisor::{Job, JobSpec, Phase, Supervisor};
 
 use crate::format::{PARTITIONS, partition_of};
 use crate::group::name_of;
+use crate::replicas;
 use crate::writer::Writer;
 
 const AFFECTS: &str = "Monitors that read __consumer_offsets see old offsets, or none.";
@@ -35,9 +36,6 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Time between two checks while there is nothing to write to.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Kafka's default for `offsets.topic.replication.factor`.
-const REPLICAS: usize = 3;
 
 const CONFIGS: [(&str, &str); 4] = [
     ("cleanup.policy", "compact"),
@@ -77,7 +75,36 @@ struct Writers {
 impl OffsetsTopic {
     /// Runs until the supervisor stops it.
     pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
-        supervisor.spawn_job(JOB, |job| self.run(job));
+        supervisor.spawn_job(JOB, |job| async move {
+            tokio::join!(Arc::clone(&self).run(job), self.follow_cluster());
+        });
+    }
+
+    /// Also with the setting off, because a topic that exists still decides whether brokers can stop.
+    async fn follow_cluster(&self) {
+        loop {
+            if let Err(error) = self.resize().await {
+                tracing::debug!(%error, "cannot change the replicas of {OFFSETS_TOPIC} now");
+            }
+            tokio::time::sleep(IDLE_INTERVAL).await;
+        }
+    }
+
+    async fn resize(&self) -> Result<()> {
+        let topology = self.metadata.topology();
+        let may_resize = self.metadata.is_controller() && topology.supports_reassignment();
+        let topic = topology.topic_by_name("", OFFSETS_TOPIC);
+        let Some(topic) = topic.filter(|topic| may_resize && topic.is_derived()) else {
+            return Ok(());
+        };
+        let default = usize::try_from(self.settings.get(&DEFAULT_REPLICATION_FACTOR))?;
+        if let Some(growth) = replicas::growth(&topology, topic, default) {
+            self.metadata.propose(growth).await?;
+        }
+        for change in replicas::shrinkage(&topology, topic) {
+            self.metadata.propose(change).await?;
+        }
+        Ok(())
     }
 
     async fn run(self: Arc<Self>, job: Job) {
@@ -136,9 +163,8 @@ impl OffsetsTopic {
 
     async fn create(&self, topology: &Topology) -> Result<()> {
         let configs = CONFIGS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        let brokers = topology.brokers.keys().filter(|id| !topology.is_draining(**id)).count();
         let default = usize::try_from(self.settings.get(&DEFAULT_REPLICATION_FACTOR))?;
-        let factor = default.max(REPLICAS.min(brokers));
+        let factor = replicas::initial_factor(topology, default);
         let default_zones = self.settings.get(&DEFAULT_LEADER_ZONES);
         let zones = LeaderZones::new(topology, &configs, &default_zones);
         let seed = OFFSETS_TOPIC.as_bytes();

@@ -10,6 +10,7 @@ use strandline_admin_api::types::{
     DeletingChange, EraseTopic, Erasure, ErasureState, GetErasure, ListErasures, PreviewDeletion,
 };
 use strandline_backup::date;
+use strandline_metadata::OFFSETS_TOPIC;
 
 use super::admin::AdminPort;
 use super::arguments::{self, Consent, DataFormat, Erase, ErasureCommand};
@@ -20,6 +21,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long `--wait` keeps asking a broker that does not answer, such as one that restarts.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+const RESTART_MONITORS: &str = "Restart the monitors that read this topic, such as Burrow and KMinion. \
+    They do not find the records of the new one, and would report wrong lags.";
 
 pub(super) async fn run(arguments: arguments::Erasure) -> Result<()> {
     let admin = AdminPort::of(&arguments.target).await?;
@@ -70,7 +74,12 @@ pub(super) async fn erase_topics(
     let (mut started, mut outcome) = (Vec::new(), Ok(()));
     for request in requests {
         match admin.call(request).await {
-            Ok(erasure) => started.push(erasure),
+            Ok(erasure) => {
+                if erasure.tenant.is_none() && erasure.topic.as_deref() == Some(OFFSETS_TOPIC) {
+                    note(RESTART_MONITORS);
+                }
+                started.push(erasure);
+            }
             Err(problem) => {
                 outcome = Err(problem.into());
                 break;

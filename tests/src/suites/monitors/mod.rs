@@ -4,6 +4,7 @@
 //! formatters. Both keep running while the coordinator of each kind of group is killed.
 
 mod monitor;
+mod resizing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -23,7 +24,10 @@ use strandline_harness::{tools, workspace};
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use strandline_protocol::messages::{ConsumerGroupHeartbeatRequest, OffsetCommitRequest};
+use strandline_protocol::messages::streams_group_heartbeat_request::{Subtopology, Topology};
+use strandline_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, OffsetCommitRequest, StreamsGroupHeartbeatRequest,
+};
 
 use self::monitor::Place;
 pub(super) use self::monitor::{Monitor, OFFSETS_TOPIC};
@@ -96,9 +100,11 @@ fn run(run: &mut Run) -> Result<()> {
         cluster.wait_for_sync()?;
     }
     run.check("Kafka's formatter for the states of groups", scene.compare_states(run.dir()));
+    run.check("the owners in a streams group", scene.streams_owners());
     run.check("a group that is deleted while it is off", scene.delete_while_off());
     drop(scene);
     run.check("clean stop", cluster.stop());
+    run.check("the replicas follow the cluster's size", resizing::run(&run.dir().join("resizing")));
     Ok(())
 }
 
@@ -205,6 +211,46 @@ impl Scene {
             let found =
                 [CLASSIC, MODERN, SIMPLE].map(|group| members.get(group).copied().flatten());
             ensure!(found == [Some(1), Some(1), Some(0)], "it prints members {members:?}");
+            Ok(())
+        })
+    }
+
+    /// Its three tasks read two topics, of which one has only one partition.
+    fn streams_owners(&mut self) -> Result<()> {
+        const GROUP: &str = "streams";
+        Wire::connect(&self.bootstrap)?.create_topic("narrow", 1, &[])?;
+        let source_topics = vec![TOPIC.into(), "narrow".into()];
+        let subtopology =
+            Subtopology { subtopology_id: "0".into(), source_topics, ..Default::default() };
+        let member = StreamsGroupHeartbeatRequest {
+            group_id: GROUP.into(),
+            member_id: "only".into(),
+            ..Default::default()
+        };
+        let mut request = StreamsGroupHeartbeatRequest {
+            rebalance_timeout_ms: 600_000,
+            process_id: Some("process".into()),
+            topology: Some(Topology { epoch: 0, subtopologies: vec![subtopology] }),
+            active_tasks: Some(Vec::new()),
+            standby_tasks: Some(Vec::new()),
+            warmup_tasks: Some(Vec::new()),
+            ..member.clone()
+        };
+        persist(|| {
+            let session = Session::connect(&self.bootstrap, None)?;
+            let answer = session.send(To::Group(GROUP), &request, 0)?;
+            check(answer.error_code, &[])?;
+            request = StreamsGroupHeartbeatRequest {
+                member_epoch: answer.member_epoch,
+                ..member.clone()
+            };
+            self.monitor.poll(&session)?;
+            let seen = self.monitor.groups.get(GROUP).context("the monitor has no such group")?;
+            let owned = Vec::from_iter(seen.owners.keys().map(|(topic, at)| (topic.as_str(), *at)));
+            ensure!(
+                owned == [("narrow", 0), (TOPIC, 0), (TOPIC, 1), (TOPIC, 2)],
+                "it sees {owned:?}"
+            );
             Ok(())
         })
     }

@@ -131,15 +131,27 @@ impl Site {
         for id in 1..=ended {
             std::fs::remove_dir_all(self.data(id))?;
         }
-        for _ in 0..brokers {
+        self.choose_ports(brokers)?;
+        let first = self.write_settings(1)?;
+        strandline(words[0])?.args(&words[1..]).arg("--config").arg(&first).output()?;
+        self.start_again(&[1])?;
+        self.grow_to(brokers)
+    }
+
+    fn choose_ports(&mut self, brokers: usize) -> Result<()> {
+        while self.nodes.len() < brokers {
             let [kafka, admin, http, cluster] =
                 [free_port()?, free_port()?, free_port()?, free_pair()?]
                     .map(|port| format!("127.0.0.1:{port}"));
             self.nodes.push(Node { kafka, admin, http, cluster, process: None });
         }
-        let first = self.write_settings(1)?;
-        strandline(words[0])?.args(&words[1..]).arg("--config").arg(&first).output()?;
-        self.start_again(&[1])?;
+        Ok(())
+    }
+
+    /// Adds the brokers from 2 to `brokers` to the first one.
+    pub(in crate::suites) fn grow_to(&mut self, brokers: usize) -> Result<()> {
+        self.choose_ports(brokers)?;
+        let first = self.data(1).with_extension("toml");
         for id in 2..=brokers {
             let issue = strandline(&format!("cluster certificate {id} --out"))?;
             issue.arg(self.data(id).join("certificates")).arg("--config").arg(&first).output()?;

@@ -37,6 +37,7 @@ mod warmup;
 
 pub use heartbeat::StreamsHeartbeat;
 pub use options::StreamsOptions;
+pub use record::partitions_read;
 pub use response::{MISSING_INTERNAL_TOPICS, StreamsAnswer};
 pub use streams_group::StreamsGroup;
 pub use topology::topic_names;

@@ -1,6 +1,6 @@
 //! Conversion between groups and their state in the metadata.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,6 +16,7 @@ use super::member::{Member, Session};
 use super::options::StreamsOptions;
 use super::streams_group::{StreamsGroup, Unsaved};
 use super::tasks::{Role, Tasks, lists};
+use super::topology::sources;
 use crate::modern::{ModernChange, Topics};
 
 /// Equal topologies give equal bytes, in whatever order a client lists their parts.
@@ -99,6 +100,29 @@ impl StreamsGroup {
         group.unsaved = Unsaved::default();
         group
     }
+}
+
+/// For each member of a stored streams group, in order: the partitions that its active tasks read, by
+/// topic. `partitions` returns how many a topic has, which can be fewer than the tasks that read it.
+pub fn partitions_read(
+    stored: &StoredGroup,
+    partitions: impl Fn(&str) -> i32,
+) -> Vec<BTreeMap<StrBytes, BTreeSet<i32>>> {
+    let (topology, _) = decode_topology(&stored.record.topology).unwrap_or_default();
+    let read_by = |member: Member| {
+        let mut read = BTreeMap::<_, BTreeSet<_>>::new();
+        for (id, numbers) in lists(&member.assigned, Role::Active, |id, numbers| (id, numbers)) {
+            let subtopology = topology.subtopologies.iter().find(|of| of.subtopology_id == id);
+            for topic in subtopology.into_iter().flat_map(sources) {
+                let count = partitions(topic);
+                for number in numbers.iter().take_while(|number| **number < count) {
+                    read.entry(topic.clone()).or_default().insert(*number);
+                }
+            }
+        }
+        read
+    };
+    stored.members.values().map(|record| read_by(member(record))).collect()
 }
 
 fn member_record(member: &Member) -> ModernGroupMember {
