@@ -54,8 +54,8 @@ impl IgnoredDenials {
             subject: setting.to_owned(),
             reason: format!("it lacks {setting} for {}", self.listeners.join(", ")),
             remedy: format!(
-                "Have {setting} set for all brokers and listeners, or replace those ACLs with \
-                 denials for users."
+                "The operator has to set {setting} for all brokers and listeners, or the owner of \
+                 those ACLs has to replace them with denials for users."
             ),
         })
     }
@@ -71,8 +71,8 @@ impl IgnoredDenials {
             subject: format!("{setting} unseen"),
             reason: format!("no token since its start has had the claim `{names}`"),
             remedy: format!(
-                "Have {setting} compared with the token of a group's member. If it is correct, \
-                 this finding ends when such a member logs in at that broker."
+                "The operator has to compare {setting} with the token of a group's member. If it is \
+                 correct, this finding ends when such a member logs in at that broker."
             ),
         })
     }

@@ -146,7 +146,8 @@ fn too_many_producers(broker: i32) -> HealthFinding {
         format!("have too many recent producers on broker {broker}, and make new ones wait"),
         "Producers that have not written to them before time out. Others are not affected.",
         "Find the application that creates a producer for each record, with `strandline client \
-         list`. If `strandline status` shows that the pool `producers` is full, raise `memory`.",
+         list`; one of a tenant has to be changed by that tenant. If `strandline status` shows that \
+         the pool `producers` is full, raise `memory`.",
     );
     finding.about(format!("producers {broker}"))
 }

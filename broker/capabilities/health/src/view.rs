@@ -65,6 +65,12 @@ impl Viewer<'_> {
             shown.brokers.clear();
         }
         shown.is_notice |= self.tenant.is_empty() && finding.is_up_to_tenant;
+        if let Some(actor) = who_must_act(finding) {
+            let first = shown.remedies.first_mut().map(|remedy| &mut remedy.text);
+            for text in first.into_iter().chain([&mut shown.remedy]) {
+                *text = format!("{actor} {text}");
+            }
+        }
         match &finding.topic {
             Some(label) => {
                 let name = self.own_name(label)?;
@@ -91,6 +97,21 @@ impl Viewer<'_> {
         };
         (self.sees)(name).then_some(name)
     }
+}
+
+/// The sentence with which the advice for a tenant's finding begins, since both the tenant and the
+/// operator read it. `None` if either can act, and the advice says who does what.
+fn who_must_act(finding: &HealthFinding) -> Option<String> {
+    let tenant = finding.tenant.as_ref()?;
+    let is_up_to_tenant = match finding.kind {
+        HealthKind::TenantLimit | HealthKind::Job => return None,
+        HealthKind::Link | HealthKind::Deletion => true,
+        _ => finding.is_up_to_tenant,
+    };
+    Some(match is_up_to_tenant {
+        true => format!("This is up to tenant {tenant}."),
+        false => "This is up to the operator.".to_owned(),
+    })
 }
 
 fn can_name_topics(kind: HealthKind) -> bool {
@@ -161,7 +182,27 @@ mod tests {
         ] {
             let viewer = Viewer { tenant, sees: &|_| true, sees_all_topics: true, is_inspecting };
             let shown = viewer.show(&finding).unwrap();
-            assert_eq!([&shown.remedy, &shown.remedies[0].text], [remedy; 2]);
+            let remedy = format!("This is up to the operator. {remedy}");
+            assert_eq!([&shown.remedy, &shown.remedies[0].text], [&remedy; 2]);
+        }
+    }
+
+    #[test]
+    fn the_advice_for_a_tenant_says_who_must_act() {
+        for (kind, is_up_to_tenant, actor) in [
+            (HealthKind::Link, false, "tenant acme"),
+            (HealthKind::Table, true, "tenant acme"),
+            (HealthKind::Table, false, "the operator"),
+            (HealthKind::Unfinished, false, "the operator"),
+        ] {
+            let finding = kind.finding("", "", "Fix it.").of_tenant("acme");
+            let finding = HealthFinding { is_up_to_tenant, ..finding };
+            for tenant in ["", "acme"] {
+                let viewer =
+                    Viewer { tenant, sees: &|_| true, sees_all_topics: true, is_inspecting: false };
+                let shown = viewer.show(&finding).unwrap();
+                assert_eq!(shown.remedy, format!("This is up to {actor}. Fix it."));
+            }
         }
     }
 
@@ -179,7 +220,10 @@ mod tests {
 
     #[test]
     fn hidden_topics_are_named_nowhere() {
-        assert_eq!(view("", true).findings, report().findings);
+        let descriptions = |findings: Vec<HealthFinding>| {
+            findings.iter().map(HealthFinding::description).collect::<Vec<_>>()
+        };
+        assert_eq!(descriptions(view("", true).findings), descriptions(report().findings));
         assert_eq!(view("", true).restore_point_age_seconds, Some(7));
         for (tenant, findings) in [("", 5), ("acme", 3)] {
             let seen = view(tenant, false);

@@ -32,10 +32,14 @@ impl Links {
 
 fn finding(tenant: &Tenant, link: &str) -> HealthFinding {
     let owner = if tenant.is_none() { String::new() } else { format!(" of tenant {tenant}") };
+    let option = match tenant.is_none() {
+        true => String::new(),
+        false => format!(" (the operator adds --tenant {tenant})"),
+    };
     let finding = HealthKind::Link.finding(
         format!("the link {link}{owner} cannot copy everything"),
         "Its copies fall behind the source.",
-        "See all of its problems with: strandline link status",
+        format!("See all of its problems with: strandline link status{option}"),
     );
     finding.about(link).of_tenant(tenant.name())
 }

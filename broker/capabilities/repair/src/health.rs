@@ -85,8 +85,8 @@ impl HealthSource for Repairer {
         let without_copy = HealthKind::DamagedObjects.finding(
             format!("have damaged records of which broker {id} finds no copy"),
             "Consumers stop at them.",
-            "`strandline topic repair TOPIC --partition N` lists the offsets. If the bucket has a backup, \
-             restore their objects, and run `strandline tier verify`.",
+            "`strandline topic repair TOPIC --partition N` lists the offsets; name a tenant's topic \
+             TENANT/NAME. If the bucket has a backup, restore their objects, and run `strandline tier verify`.",
         );
         let without_copy =
             without_copy.or_at_a_loss("To discard those offsets, add --execute to `topic repair`.");

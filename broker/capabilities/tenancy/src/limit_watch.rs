@@ -56,9 +56,9 @@ impl Use {
                     "tenant {tenant} uses {percent}% of its limit `{limit}` ({used} of {allowed})"
                 ),
                 "Whatever exceeds the limit is refused.",
-                "Have the limit raised with `strandline tenant alter`.",
+                "The operator can raise the limit with `strandline tenant alter`.",
             )
-            .or_at_a_loss("Delete what is unused.");
+            .or_at_a_loss("The tenant can delete what is unused.");
         HealthFinding {
             is_notice: true,
             ..finding.about(format!("{limit} close")).of_tenant(tenant)

@@ -50,16 +50,17 @@ impl HealthSource for Tenancy {
         self.refusals.has_any.store(!last.is_empty(), Ordering::Relaxed);
         let finding = |((tenant, name), (limit, _)): (&(Tenant, Limit), &(u64, Instant))| {
             let problem = format!("tenant {tenant} has reached its limit `{name}` of {limit}");
-            let raise = "Have the limit raised with `strandline tenant alter`";
+            let raise = "The operator can raise the limit with `strandline tenant alter`";
             let finding =
                 |affects, remedy| HealthKind::TenantLimit.finding(problem, affects, remedy);
             let finding = match name {
                 Limit::Connections => finding(
                     "Its new connections are refused.",
-                    format!("{raise}, or close some of its clients."),
+                    format!("{raise}, or the tenant can close some of its clients."),
                 ),
-                _ => finding("Its writes are refused.", format!("{raise}."))
-                    .or_at_a_loss("Delete records or topics, or lower their retention."),
+                _ => finding("Its writes are refused.", format!("{raise}.")).or_at_a_loss(
+                    "The tenant can delete records or topics, or lower their retention.",
+                ),
             };
             HealthFinding { is_up_to_tenant: true, ..finding.about(name).of_tenant(tenant.name()) }
         };

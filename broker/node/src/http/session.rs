@@ -6,7 +6,8 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use serde_json::Value;
 use strandline_admin_api::{
-    Client, Code, Permission, RegistryRequest, Result, Right, Route, Scope, Transport,
+    Client, Code, Endpoint as _, Permission, RegistryRequest, Result, Right, Route, Scope,
+    Transport,
 };
 use strandline_admin_api::{Problem, types};
 use strandline_link::Links;
@@ -31,6 +32,11 @@ pub(super) struct Session {
 
 /// A right on one resource.
 type Access<'a> = (Operation, Resource<'a>);
+
+/// What a repair of `TENANT/NAME` needs in place of its route's rights, because the operator may not
+/// read that topic.
+const REPAIR_FOR_TENANT: &[Right] =
+    &[Right(Permission::Alter, Scope::Cluster), Right(Permission::Describe, Scope::Topic("name"))];
 
 impl Transport for Session {
     fn send(&self, route: &'static Route, request: Value) -> BoxFuture<'_, Result<Value>> {
@@ -227,6 +233,12 @@ impl Session {
         self.kafka_as(Identity::Broker { tenant: Tenant::default() }).await
     }
 
+    /// The same within a tenant, for a request whose rights cover that.
+    pub(super) async fn kafka_within(&self, tenant: &str) -> Result<strandline_client::Client> {
+        self.visitor.identity()?;
+        self.kafka_as(Identity::Broker { tenant: Tenant::new(tenant) }).await
+    }
+
     async fn kafka_as(&self, identity: Identity) -> Result<strandline_client::Client> {
         self.serving()?.forwarding.client(identity).await.map_err(failed)
     }
@@ -246,7 +258,10 @@ fn accesses<'a>(route: &Route, request: &'a Value) -> Vec<(Scope, Access<'a>)> {
         };
         Some((scope, (operation(permission), resource)))
     };
-    route.rights.iter().filter_map(access).collect()
+    let repairs_for_tenant = route.name == types::RepairPartition::ROUTE.name
+        && request["name"].as_str().is_some_and(|name| name.contains('/'));
+    let rights = if repairs_for_tenant { REPAIR_FOR_TENANT } else { route.rights };
+    rights.iter().filter_map(access).collect()
 }
 
 fn operation(permission: Permission) -> Operation {

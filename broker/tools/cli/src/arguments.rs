@@ -466,7 +466,7 @@ pub(super) enum TopicCommand {
     /// Damaged records that a replica or the object store still has are restored, even without
     /// --execute. All other records are kept.
     Repair {
-        /// Topic name
+        /// Topic name; the operator names a tenant's topic TENANT/NAME
         name: String,
         /// Partition number
         #[arg(long)]

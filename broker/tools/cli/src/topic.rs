@@ -9,7 +9,7 @@ use strandline_admin::extents::extents;
 use strandline_admin::previews::{Preview, warning_of_creation};
 use strandline_admin::topics::{self, SET_ON_TOPIC};
 use strandline_admin_api::types::{
-    CloneTopic, DeletingChange, ForgetValues, StoredTopic, UndeleteTopic,
+    CloneTopic, DeletingChange, ForgetValues, RepairPartition, StoredTopic, UndeleteTopic,
 };
 use strandline_client::Client;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -62,13 +62,30 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
         }
         TopicCommand::Repair { name, partition, dry_run: true, .. } => {
             // A verification already restores damaged records, so a dry run cannot start one.
-            let partitions = target.connect().await?.partitions(&name).await?;
+            repair::check_not_inspecting(&target, &name)?;
+            let (within, own) = target.within(&name).unzip();
+            let client = within.as_ref().unwrap_or(&target).connect().await?;
+            let partitions = client.partitions(own.unwrap_or(&name)).await?;
             check_partition(&name, &partitions, partition)?;
             let action = format!(
                 "verify {name}-{partition}, restore its damaged records from other copies, and \
                  list those without a copy, which only --execute discards"
             );
             would(format, action)
+        }
+        TopicCommand::Repair {
+            name,
+            partition,
+            execute,
+            force,
+            keep_unproven,
+            discard_unproven,
+            ..
+        } => {
+            let keep_unproven = (keep_unproven || discard_unproven).then_some(keep_unproven);
+            let request =
+                RepairPartition { name, partition, dry_run: !execute, force, keep_unproven };
+            Box::pin(repair::run(&target, request, format)).await
         }
         command => with_brokers(&target.connect().await?, command, format).await,
     }
@@ -85,7 +102,8 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
     match command {
         TopicCommand::Clone { .. }
         | TopicCommand::Undelete { .. }
-        | TopicCommand::Forget { .. } => Ok(()),
+        | TopicCommand::Forget { .. }
+        | TopicCommand::Repair { .. } => Ok(()),
         TopicCommand::Create { names, partitions, replication_factor, set, if_not_exists } => {
             let create = async |name: String| {
                 let count =
@@ -137,18 +155,6 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
         }
         TopicCommand::Delete { names, consent, .. } => {
             delete(client, selected(client, &names).await?, consent, format).await
-        }
-        TopicCommand::Repair {
-            name,
-            partition,
-            execute,
-            force,
-            keep_unproven,
-            discard_unproven,
-            ..
-        } => {
-            let keep = (keep_unproven || discard_unproven).then_some(keep_unproven);
-            repair::run(client, (&name, partition), (execute, force), keep, format).await
         }
     }
 }

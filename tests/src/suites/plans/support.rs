@@ -35,6 +35,8 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("support: commands show a tenant's state, with audit lines", commands(&site));
     run.check("support: an inspection reads no records, and changes nothing", only_looks(&site));
     run.check("support: the operator's ACLs decide who inspects what", rights(&site));
+    run.check("support: the operator repairs a tenant's topic", repair(&site));
+    run.check("support: a tenant's names do not control a terminal", escapes(&site));
     run.check("support: the console enters and leaves a tenant", console(&site));
     run.check("support: a suspended tenant is inspected, and not billed", unbilled(&site));
     run.check("support: both see a limit that is close", close_limits(&site));
@@ -104,6 +106,8 @@ fn only_looks(site: &Site) -> Result<()> {
         ensure!(!is_success && !text.contains(RECORD), "`{words}`: {text}");
     }
     refuses(site.client(OPERATOR, "consume acme/orders")?, "only a user of tenant `acme`")?;
+    let records = site.http_at(1, OPERATOR).with(INSPECTING);
+    records.expect(403, "POST /v1/topics/orders/records", &json!(1))?;
     let token = std::fs::read_to_string(site.data(1).join("admin.token"))?;
     let local = format!("Authorization: Local {}", token.lines().nth(1).context("no token")?);
     for api in [site.api(OPERATOR), Api::new(site.admin_address(1)).with(&local)] {
@@ -136,6 +140,60 @@ fn rights(site: &Site) -> Result<()> {
         ensure!(site.api("helper").column("/v1/topic-traffic", "topic")? == ["acme/orders"]);
         Ok(())
     })
+}
+
+/// `helper` may describe the cluster and the topic.
+fn repair(site: &Site) -> Result<()> {
+    let words = "topic repair acme/orders --partition 0";
+    let fails = |user, words: &str, part: &str| {
+        let (is_success, text) = command(site, user, words)?;
+        ensure!(!is_success && text.contains(part), "{user}, `{words}`: {text}");
+        Ok(())
+    };
+    fails("helper", words, "Alter on the cluster")?;
+    fails("beta/admin", words, "Alter on the cluster")?;
+    fails(OPERATOR, "topic repair orders --partition 0 --tenant acme", "name acme/orders")?;
+    fails(OPERATOR, "topic repair acme/none --partition 0", "none")?;
+    let (line, body) =
+        ("POST /v1/topics/acme%2Forders/partitions/0/repair", json!({ "dry_run": true }));
+    site.api(OPERATOR).with(INSPECTING).expect(403, line, &body)?;
+    shows(site, &format!("{words} --dry-run"), "Would verify acme/orders-0")?;
+    let acl = json!({ "user": "helper", "effect": "allow", "operation": "alter", "resource_type": "cluster", "name": "kafka-cluster" });
+    site.api(OPERATOR).expect(204, "POST /v1/acls", &acl)?;
+    for (options, detail) in [("", "/repair"), (" --execute", "name=acme/orders partition=0")] {
+        eventually(|| {
+            let (is_success, text) = command(site, "helper", &format!("{words}{options}"))?;
+            ensure!(is_success && text.contains("acme/orders-0 is intact"), "{text}");
+            let is_it = |line: &Value| {
+                line["principal"] == "User:helper"
+                    && line["event"] != "denied"
+                    && line["detail"].as_str().is_some_and(|text| text.ends_with(detail))
+            };
+            site.audit()?
+                .iter()
+                .any(is_it)
+                .then_some(())
+                .context(format!("no audit line has {detail}"))
+        })?;
+    }
+    Ok(())
+}
+
+fn escapes(site: &Site) -> Result<()> {
+    let (owner, user) = (site.api(OWNER), "/v1/users/bob%1B%5B2J%C2%9B");
+    owner.expect(204, &format!("PUT {user}"), &json!({ "password": PASSWORD }))?;
+    let file = site.dir.join("no-users.yaml");
+    std::fs::write(&file, "users: {}\n")?;
+    let apply = format!("apply -f {} --prune --dry-run", file.display());
+    for words in [apply.as_str(), "user list", "user list --output json", "export"] {
+        let text = eventually(|| {
+            let (_, text) = command(site, OWNER, words)?;
+            ensure!(text.contains("bob"), "`{words}`: {text}");
+            Ok(text)
+        })?;
+        ensure!(!text.contains(['\x1b', '\u{9b}']), "`{words}`: {text:?}");
+    }
+    owner.expect(204, &format!("DELETE {user}"), &Value::Null).map(drop)
 }
 
 /// A browser without scripts.

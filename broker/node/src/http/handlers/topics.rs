@@ -156,9 +156,18 @@ pub(super) async fn preview(cx: &Session, request: PreviewDeletion) -> Result<De
 }
 
 pub(super) async fn repair(cx: &Session, request: RepairPartition) -> Result<Operation> {
-    let (client, subject) = (cx.kafka().await?, format!("{}-{}", request.name, request.partition));
+    let (tenant, name) = super::erasures::split(cx, &request.name)?;
+    let client = match tenant.is_empty() {
+        true => cx.kafka().await?,
+        false => {
+            // The session records no dry run, but even that restores records of the tenant.
+            cx.visitor.record_inspection(tenant, cx.visitor.asked().unwrap_or_default());
+            cx.kafka_within(tenant).await?
+        }
+    };
+    let (name, subject) = (name.to_owned(), format!("{}-{}", request.name, request.partition));
     let start = Start::new(&request, OperationKind::Repair, subject);
-    let RepairPartition { name, partition, dry_run, force, keep_unproven } = request;
+    let RepairPartition { partition, dry_run, force, keep_unproven, .. } = request;
     repair::log(&client, &name, partition).await.map_err(failed)?;
     let work = |reporter: Reporter| async move {
         let mut repair = repair::check(&client, &name, partition, force).await.map_err(failed)?;
