@@ -106,7 +106,8 @@ objects! {
     /// Verifies a partition, restores damaged records from other copies, and discards the offsets
     /// that have no copy.
     struct RepairPartition {
-        /// The topic.
+        /// The topic. The operator names a tenant's topic `TENANT/NAME`, and then needs Alter on the
+        /// cluster and Describe on the topic instead of the other rights.
         name: String,
         /// The partition.
         partition: i32,
