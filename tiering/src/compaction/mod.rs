@@ -83,4 +83,6 @@ pub struct TierCompactionOptions {
     pub spill: Option<(PathBuf, u64)>,
     /// Objects are merged while the total size of the sources is at most this many bytes.
     pub segment_bytes: u64,
+    /// `retention.ms`, if the topic also deletes by time. It limits how much time an object spans.
+    pub retention_ms: Option<i64>,
 }

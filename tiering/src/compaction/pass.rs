@@ -282,7 +282,7 @@ impl Pass<'_> {
             };
             objects.push((entry, changes));
         }
-        Ok(Some(groups(objects, self.options.segment_bytes)))
+        Ok(Some(groups(objects, self.options.segment_bytes, self.options.retention_ms)))
     }
 
     /// Whether this pass removes or marks something in an object that is compacted already.

@@ -286,6 +286,7 @@ impl<'a> World<'a> {
             message_bytes_max: usize::MAX,
             spill: self.rng.random_bool(0.5).then(|| (std::env::temp_dir(), 24 * 12)),
             segment_bytes: self.rng.random_range(100..8_000),
+            retention_ms: None,
         };
         let tombstones = self.tombstones().await;
         let host = Host { left: Mutex::new(left) };

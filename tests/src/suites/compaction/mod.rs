@@ -1,6 +1,7 @@
 //! `compaction`: updates and deletions of keys by a real client equal a map, while brokers are killed, most of the topic is
 //! in the object store, and both parts are compacted; and Kafka's settings act, also on a topic that has data.
 
+mod retention;
 mod settings;
 mod table;
 
@@ -48,6 +49,8 @@ const EAGER_TOPIC: [(&str, &str); 6] = [
 const KEYS: usize = 1_000;
 
 fn run(run: &mut Run) -> Result<()> {
+    let outcome = retention::run(&run.dir().join("retention"));
+    run.check("retention in the store", outcome);
     for client in Client::ALL {
         client.install()?;
     }

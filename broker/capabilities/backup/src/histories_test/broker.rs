@@ -203,6 +203,7 @@ impl Broker {
             message_bytes_max: usize::MAX,
             spill: None,
             segment_bytes,
+            retention_ms: None,
         };
         let compacted = self.tier.compact(tp(COMPACTED), epoch, options, self).await;
         self.site.reach("compacted", matches!(compacted, Ok(Some(_))));

@@ -86,6 +86,7 @@ impl Compactor {
             message_bytes_max: config.max_message_bytes,
             spill: Some((self.settings.data_dir(), self.spill_bytes(partition))),
             segment_bytes: config.segment_bytes.into(),
+            retention_ms: config.retention.map(ms),
         };
         let host = Host { compactor: self, partition, leader_epoch, stop };
         let pass = async {

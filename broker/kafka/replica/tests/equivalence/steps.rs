@@ -273,6 +273,7 @@ impl World {
             message_bytes_max: usize::MAX,
             spill: None,
             segment_bytes: *[1, 4_000, 1 << 20].choose(&mut self.random).unwrap(),
+            retention_ms: None,
         };
         let markers = self.stored_markers(index).await;
         let compacted = self.tier.compact(tp(index), self.leader_epoch, options, &Host(log)).await;
