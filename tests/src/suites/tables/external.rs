@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use strandline_harness::broker::Broker;
+use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::ports::free_port;
 use strandline_harness::process::Process;
 use strandline_harness::tools::table_program;
@@ -13,19 +13,28 @@ use super::Setting;
 use super::site::{Site, TIMEOUT, options};
 use crate::suites::admin::Api;
 
-pub(super) fn run(setting: Setting<'_>) -> Result<()> {
+/// Starts a catalog, and returns it with its port.
+pub(super) fn start_catalog() -> Result<(Process, u16)> {
     let port = free_port()?;
     let process = Process::start(
         "the catalog",
         table_program("catalog", "pyiceberg")?.arg(port.to_string()),
     )?;
     process.wait_for("it listens", TIMEOUT, |line| (line == "listening").then_some(()))?;
+    Ok((process, port))
+}
+
+/// A broker that uses the catalog at `port`.
+pub(super) fn with_catalog(dir: &Path, port: u16) -> BrokerOptions {
+    options(dir)
+        .set("table.catalog.url", format!("http://127.0.0.1:{port}"))
+        .set("table.catalog.credential", "writer:secret")
+}
+
+pub(super) fn run(setting: Setting<'_>) -> Result<()> {
+    let (_process, port) = start_catalog()?;
     let catalog = Api::new(&format!("127.0.0.1:{port}"));
-    let with_catalog = |dir: &Path| {
-        options(dir)
-            .set("table.catalog.url", format!("http://127.0.0.1:{port}"))
-            .set("table.catalog.credential", "writer:secret")
-    };
+    let with_catalog = |dir: &Path| with_catalog(dir, port);
     let mut broker = with_catalog(setting.dir).allow("a table is blocked").start()?;
     let site = Site::of(&broker);
     site.create("proto", 2, "table.mode=schema")?;

@@ -58,7 +58,7 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 46] = [
+const CHECKS: [(&str, Check); 48] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
@@ -103,6 +103,8 @@ const CHECKS: [(&str, Check); 46] = [
     ("tombstones wait for an upsert table", bad_days::tombstones),
     ("100 quiet partitions make few files", upkeep::small_files),
     ("partitioning changes, and old rows expire", upkeep::old_rows),
+    ("old rows of an idle table leave the bucket after a restart", upkeep::idle_built_in),
+    ("old rows of an idle table in an external catalog do too", upkeep::idle_external),
     ("rights and tenants", rights::run),
     ("the manual", manual::run),
 ];
