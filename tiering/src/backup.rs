@@ -32,7 +32,7 @@ use strandline_protocol::Uuid;
 pub use self::catalog::Catalog;
 pub use self::erasures::Erasures;
 pub(crate) use self::erasures::{ENTRY_BYTES_MAX, decode_erasure};
-pub use self::name::{BackupKind, BackupObject};
+pub use self::name::{BackupKind, BackupObject, UndoOwner};
 pub use self::tail_object::TailObject;
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::envelope::{self, HEAD_BYTES, Kind};
@@ -286,9 +286,11 @@ impl BackupStore {
         point: &RestorePoint,
         metadata_index: i64,
         created_ms: i64,
+        undo_owner: Option<UndoOwner>,
     ) -> Result<(), TierError> {
         let sealed = envelope::seal(Kind::RestorePoint, &format::encode(point)?)?;
-        let key = self.key(&name::point(created_ms, metadata_index, new_id()));
+        let id = undo_owner.map_or_else(new_id, |owner| owner.mark(new_id()));
+        let key = self.key(&name::point(created_ms, metadata_index, id));
         self.put(&key, sealed.into()).await
     }
 
@@ -415,7 +417,7 @@ mod tests {
             ..RestoreEnd::default()
         }];
         let point = RestorePoint { snapshot: Bytes::from("snapshot"), ends, ..Default::default() };
-        backup.put_point(&point, 42, 2_000).await.unwrap();
+        backup.put_point(&point, 42, 2_000, None).await.unwrap();
         // Not ours.
         store.put(&Path::from(format!("{CLUSTER}/backup/notes.txt")), "x".into()).await.unwrap();
 

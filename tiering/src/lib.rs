@@ -72,8 +72,8 @@ mod usage;
 mod waker;
 
 pub use backup::{
-    BackupKind, BackupObject, BackupStore, Catalog, Erasures, TailObject, cluster_of, last_seen_ms,
-    writer_of,
+    BackupKind, BackupObject, BackupStore, Catalog, Erasures, TailObject, UndoOwner, cluster_of,
+    last_seen_ms, writer_of,
 };
 pub use budget::{Budget, Reservation};
 pub use collector::{Collector, DeletedObject, Garbage, Roots, Span};

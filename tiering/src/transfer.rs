@@ -131,20 +131,30 @@ impl Transfer {
     /// # Errors
     /// `Invalid` if it is used for anything else, `Store` if it fails.
     pub async fn reserve(&self, now_ms: i64) -> Result<(), TierError> {
-        let has_owner = length(self.to.as_ref(), &Keys::owner()).await?.is_some();
-        match read(self.to.as_ref(), &Path::from(INCOMPLETE)).await? {
-            Some(purpose) if purpose == self.purpose => {}
-            None if !has_owner => self.mark_incomplete().await?,
-            _ => {
-                let text = "the new location already contains objects of a cluster: choose an empty \
-                     prefix";
-                return Err(TierError::Invalid(text.to_owned()));
-            }
+        if !self.is_reserved().await? {
+            self.mark_incomplete().await?;
         }
-        if !has_owner {
+        if length(self.to.as_ref(), &Keys::owner()).await?.is_none() {
             self.lock_out(&self.to, now_ms).await?;
         }
         Ok(())
+    }
+
+    /// Whether an earlier attempt has reserved the new store.
+    ///
+    /// # Errors
+    /// As [`Self::reserve`].
+    pub async fn is_reserved(&self) -> Result<bool, TierError> {
+        let has_owner = length(self.to.as_ref(), &Keys::owner()).await?.is_some();
+        match read(self.to.as_ref(), &Path::from(INCOMPLETE)).await? {
+            Some(purpose) if purpose == self.purpose => Ok(true),
+            None if !has_owner => Ok(false),
+            _ => {
+                let text = "the new location already contains objects of a cluster: choose an empty \
+                     prefix";
+                Err(TierError::Invalid(text.to_owned()))
+            }
+        }
     }
 
     /// Whether the new store has any object of the cluster.

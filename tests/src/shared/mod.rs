@@ -9,4 +9,5 @@ pub(crate) mod parts;
 pub(crate) mod records;
 pub(crate) mod server;
 pub(crate) mod transaction;
+pub(crate) mod undo_points;
 pub(crate) mod witnesses;

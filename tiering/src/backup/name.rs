@@ -43,7 +43,39 @@ pub enum BackupKind {
     },
 }
 
+/// Whose share a restore point for the undo of a deletion counts against: a tenant, or the operator.
+///
+/// The id in the name of such a point begins with a mark and the checksum of the tenant's name, so
+/// that a listing is enough to count the points. To older versions it is an id like any other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UndoOwner([u8; 4]);
+
+impl UndoOwner {
+    const MARK: [u8; 4] = *b"undo";
+
+    /// `tenant` is empty for the operator.
+    #[must_use]
+    pub fn of(tenant: &str) -> Self {
+        Self(strandline_checksum::crc32c(tenant.as_bytes()).to_be_bytes())
+    }
+
+    /// Replaces the first half of a random id.
+    pub(super) fn mark(self, Uuid(mut id): Uuid) -> Uuid {
+        id[..4].copy_from_slice(&Self::MARK);
+        id[4..8].copy_from_slice(&self.0);
+        Uuid(id)
+    }
+}
+
 impl BackupObject {
+    /// `None` unless it is a restore point for the undo of a deletion.
+    #[must_use]
+    pub fn undo_owner(&self) -> Option<UndoOwner> {
+        let id = self.key.filename()?.strip_suffix(".point")?.splitn(3, '-').nth(2)?;
+        let Uuid(id) = id.parse().ok()?;
+        id.strip_prefix(&UndoOwner::MARK)?.first_chunk().copied().map(UndoOwner)
+    }
+
     /// The key below the folder of its life.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -43,7 +43,7 @@ async fn no_step_of_a_backup_fails_for_an_unanswered_request() {
     fixture.tier.claim().await.unwrap();
     let backup = fixture.tier.backup();
     backup.put_tail(tail(), Some(1), 1).await.unwrap();
-    backup.put_point(&Default::default(), 1, 1).await.unwrap();
+    backup.put_point(&Default::default(), 1, 1, None).await.unwrap();
     assert_eq!(backup.tails(backup.store_id(), 0).await.unwrap().len(), 1);
     assert_eq!(backup.catalog().await.unwrap().points().len(), 1);
     assert!(backup.take_over(ERASED, 1).await.is_err(), "an overwrite was repeated");

@@ -40,9 +40,8 @@ pub use recovery::{PartitionRecovery, RecoveryOptions};
 pub use restore::access_changes::AccessChanges;
 pub use restore::admission::Admission;
 pub use restore::cluster_restore::{
-    Progress, Restore, Restored, RestoredTopic, SUPERSEDED, UNFINISHED,
+    PlannedRestore, Progress, Restore, Restored, RestoredTopic, SUPERSEDED, UNFINISHED,
 };
-pub use restore::log_restore::COMMIT_IN_DOUBT;
 pub use restore::read_only::{
     FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory,
 };

@@ -44,13 +44,28 @@ pub struct Start {
     kind: OperationKind,
     subject: String,
     lock: String,
+    is_recorded: bool,
 }
 
 impl Start {
     /// `subject` is what it works on, for people.
     pub fn new<E: Endpoint>(request: &E, kind: OperationKind, subject: impl Into<String>) -> Self {
         let (route, request) = (E::ROUTE.name, request.encode());
-        Self { route, request, kind, subject: subject.into(), lock: String::new() }
+        Self {
+            route,
+            request,
+            kind,
+            subject: subject.into(),
+            lock: String::new(),
+            is_recorded: true,
+        }
+    }
+
+    /// For a dry run, which only this broker knows. A record would change the metadata, and so
+    /// cause a restore point.
+    #[must_use]
+    pub fn unrecorded(self) -> Self {
+        Self { is_recorded: false, ..self }
     }
 
     /// For an operation that another broker continues. Only one of its kind runs for each `target`,
@@ -138,7 +153,7 @@ impl Operations {
     }
 
     fn prepare(&self, start: Start, user: &User) -> Arc<Entry> {
-        let Start { route, request, kind, subject, lock } = start;
+        let Start { route, request, kind, subject, lock, is_recorded } = start;
         let (topology, broker) = (self.metadata.topology(), self.metadata.broker_id());
         let operation = Operation {
             id: new_id(broker),
@@ -152,7 +167,8 @@ impl Operations {
         };
         let tenant_created_ms = tenant_created_ms(&topology, &user.tenant);
         let record = Record { operation, route, request, tenant_created_ms, life: life(&topology) };
-        Arc::new(Entry::new(record, lock, self.are_recorded().into(), &self.metadata))
+        let version = (is_recorded && self.are_recorded()).into();
+        Arc::new(Entry::new(record, lock, version, &self.metadata))
     }
 
     /// A check has to work while the metadata does not. It gets another id, because the record may

@@ -14,6 +14,8 @@ mod deletion;
 mod leader;
 mod notices;
 mod previews;
+mod share;
+mod undo_points;
 
 pub use config_change::{Consequences, Defaults};
 pub use deletion::{Deletion, Retention};

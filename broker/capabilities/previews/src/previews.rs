@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use strandline_admin_api::types::Loss;
-use strandline_backup::{Effort, RestorePoints, Taken, undo_period};
+use strandline_backup::{RestorePoints, date, undo_period};
 use strandline_metadata::{Metadata, Topic};
 use strandline_metrics::topic_label;
 use strandline_protocol::Uuid;
@@ -19,10 +19,11 @@ use strandline_settings::own_settings::TIER_TRASH_RETENTION;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::Tier;
 use strandline_transport::{Json, Lane, Link, Rpc, Service};
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use crate::deletion::Deletion;
 use crate::leader::{PartitionLoss, measure};
+use crate::undo_points::{Undo, UndoPoints, Wish};
 
 const PREVIEWS: Rpc<Json<Question>, Json<Answer>> = Rpc::new(Service::Previews, Lane::Bulk);
 
@@ -30,13 +31,8 @@ const PREVIEWS: Rpc<Json<Question>, Json<Answer>> = Rpc::new(Service::Previews, 
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(4);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// How long a preview waits for its restore point.
-const POINT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The shortest time between two restore points for the previews of tenants on one broker.
-const TENANT_PAUSE: Duration = Duration::from_secs(1);
-
-const UNCONFIRMED: &str = "The object store has not confirmed the newest records, so they may be lost for good; see `strandline status`.";
+const UNCONFIRMED: &str =
+    "The object store has not confirmed the newest records, so they may be lost for good";
 const OPEN_TRANSACTION: &str = "A transaction is open, and would come back as aborted.";
 
 const CONCURRENT_PARTITIONS: usize = 32;
@@ -69,15 +65,17 @@ pub struct PreviewOptions {
 #[derive(Debug)]
 pub struct Previews {
     pub(crate) options: PreviewOptions,
-    /// When the last restore point for a preview was begun, and that point if it was written.
-    last_point: tokio::sync::Mutex<Option<(Instant, Option<Taken>)>>,
+    /// `None` without an object store that this broker writes to.
+    undo_points: Option<UndoPoints>,
 }
 
 impl Previews {
     /// Begins to answer the other brokers.
     pub fn start(options: PreviewOptions, supervisor: &Supervisor) -> Arc<Self> {
         let link = options.link.clone();
-        let previews = Arc::new(Self { options, last_point: tokio::sync::Mutex::default() });
+        let store = options.restore_points.clone().zip(options.tier.clone());
+        let undo_points = store.map(|(points, tier)| UndoPoints::new(points, tier));
+        let previews = Arc::new(Self { options, undo_points });
         let serving = PREVIEWS.serve(link, Arc::clone(&previews), |this, asked| async move {
             Ok(this.measure_led(&asked).await)
         });
@@ -86,28 +84,41 @@ impl Previews {
     }
 
     /// The topics that would lose records, under the names by which the users of `tenant` know them.
-    pub async fn preview(&self, tenant: &str, changes: &[(Arc<Topic>, Deletion)]) -> Vec<Loss> {
+    /// Unless it `is_dry_run`, this makes a restore point, without which an undo would lack the records
+    /// since the last regular one.
+    pub async fn preview(
+        &self,
+        tenant: &str,
+        changes: &[(Arc<Topic>, Deletion)],
+        is_dry_run: bool,
+    ) -> Vec<Loss> {
         let mut losses: Vec<_> = changes.iter().zip(self.losses(changes).await).collect();
         losses.retain(|(_, loss)| loss.offsets > 0 || loss.unknown_partitions > 0);
-        let point = match losses.iter().any(|((topic, _), _)| self.is_stored(topic)) {
-            true => timeout(POINT_TIMEOUT, self.take_point(tenant).boxed()).await.ok().flatten(),
-            false => None,
+        let stored = || losses.iter().map(|(change, _)| change).filter(|it| self.is_stored(&it.0));
+        let is_needed = stored().any(|(_, deletion)| *deletion != Deletion::Topic);
+        let undo_points = self.undo_points.as_ref().filter(|_| stored().next().is_some());
+        let undo = match undo_points {
+            Some(points) => points.prepare(Wish { tenant, is_needed, is_dry_run }).await,
+            None => Undo::Unconfirmed,
         };
         let now_ms = self.options.clock.unix_millis();
+        // The promise must not outlast the point.
+        let (at_ms, since_ms) = match &undo {
+            Undo::Point(point) => (now_ms.max(point.created_ms), now_ms.min(point.created_ms)),
+            _ => (now_ms, now_ms),
+        };
         let describe = |((topic, deletion), mut loss): (&(Arc<Topic>, Deletion), Loss)| {
             loss.topic =
                 topic_label(if *topic.tenant == *tenant { "" } else { &topic.tenant }, &topic.name)
                     .into_owned();
+            loss.dry_run = is_dry_run;
             if self.is_stored(topic) {
-                loss.undo_until_ms = Some(self.undo_until_ms(now_ms));
+                loss.undo_until_ms = Some(self.undo_until_ms(since_ms));
                 loss.undo = Some(match deletion {
                     Deletion::Topic => format!("strandline topic undelete {}", loss.topic),
-                    _ => self.clone_command(topic, &loss.topic, now_ms),
+                    _ => self.clone_command(topic, &loss.topic, at_ms),
                 });
-                let lacks =
-                    |point: &Taken| point.incomplete.iter().any(|(tp, _)| tp.topic_id == topic.id);
-                loss.undo_limits
-                    .extend(point.as_ref().is_none_or(lacks).then(|| UNCONFIRMED.to_owned()));
+                loss.undo_limits.extend(undo_limit(&undo, topic, &loss, tenant));
             } else {
                 loss.undo_limits.clear();
             }
@@ -159,26 +170,6 @@ impl Previews {
         deleted_ms.saturating_add(i64::try_from(period.as_millis()).unwrap_or(i64::MAX))
     }
 
-    /// Without it, an undo would lack the records since the last regular point. Previews that wait
-    /// for the same point share it.
-    async fn take_point(&self, tenant: &str) -> Option<Taken> {
-        let (asked, points) = (Instant::now(), self.options.restore_points.as_ref()?);
-        let mut last = self.last_point.lock().await;
-        if let Some((began, taken)) = &*last {
-            if *began >= asked {
-                return taken.clone();
-            }
-            if !tenant.is_empty() {
-                sleep_until(*began + TENANT_PAUSE).await;
-            }
-        }
-        let (_, taken) = last.insert((Instant::now(), None));
-        let failed =
-            |error: &_| tracing::debug!(%error, "cannot create a restore point for a preview");
-        *taken = points.take(Effort::Kept).await.inspect_err(failed).ok();
-        taken.clone()
-    }
-
     /// The command that brings back the records which `topic`, called `label`, had at `at_ms`.
     pub(crate) fn clone_command(&self, topic: &Topic, label: &str, at_ms: i64) -> String {
         let (topology, mut name) =
@@ -220,4 +211,23 @@ impl Previews {
             stream::iter(measurements).buffer_unordered(CONCURRENT_PARTITIONS).collect().await;
         measured.into_iter().flatten().collect()
     }
+}
+
+/// What the undo of a topic may lack, for the users of `tenant`.
+fn undo_limit(undo: &Undo, topic: &Topic, loss: &Loss, tenant: &str) -> Option<String> {
+    let is_confirmed = match undo {
+        Undo::Point(point) => point.incomplete.iter().all(|(tp, _)| tp.topic_id != topic.id),
+        Undo::Expected => loss.unknown_partitions == 0,
+        Undo::BeyondShare { until_ms } => {
+            return Some(format!(
+                "It may lack the records of the last hour: no restore point is made for it, because \
+                 your share of those is used up until {}.",
+                date(*until_ms)
+            ));
+        }
+        Undo::Unconfirmed => false,
+    };
+    // The health report of a tenant does not show the state of the store.
+    let advice = if tenant.is_empty() { "see `strandline status`" } else { "ask the operator" };
+    (!is_confirmed).then(|| format!("{UNCONFIRMED}; {advice}."))
 }

@@ -67,6 +67,12 @@ impl Client {
         Self { send: Arc::new(send), base }
     }
 
+    /// A client whose changes are checked and answered, but not made.
+    #[must_use]
+    pub fn dry_run(&self) -> Self {
+        Self { send: Arc::clone(&self.send), base: format!("{}/dry-run", self.base) }
+    }
+
     /// For the broker's own work, which the audit log does not record.
     pub fn within(registry: Registry, caller: Caller) -> Self {
         let send = move |request| {

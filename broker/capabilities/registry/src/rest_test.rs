@@ -135,7 +135,10 @@ async fn a_protected_topic_keeps_its_schemas() {
         user.register(subject, &["x"]).await.unwrap();
         delete(subject.to_owned()).await.unwrap();
         for path in ["/versions/1", ""] {
+            let target = format!("/dry-run/subjects/{subject}{path}?permanent=true");
+            let checked = user.send(Delete, &target, Value::Null).await;
             let deleted = delete(format!("{subject}{path}?permanent=true")).await;
+            assert_eq!(checked.as_ref().ok(), deleted.as_ref().ok(), "{target}");
             assert_eq!(
                 deleted.is_err_and(|error| error.is(Code::NotPermitted)),
                 is_kept,

@@ -115,6 +115,9 @@ impl Registry {
                 let text = "this is a read-only replica; change schemas in the original cluster";
                 return Err(Code::NotPermitted.because(text));
             }
+            if request.is_dry_run {
+                return Ok(Answer { result, audited: None });
+            }
             if changing.is_none() && caller.tenant.is_none() {
                 changing = Some(self.0.changing.lock().await);
                 if self.catalog(&request.tenant).schemas().revision() + 1 != first.revision {

@@ -67,7 +67,7 @@ impl Tables {
     ///
     /// # Errors
     /// If `table.upsert.rebuild` forbids it, or the metadata does not accept the change.
-    pub async fn drop_table(&self, topic_id: Uuid) -> Result<()> {
+    pub async fn drop_table(&self, topic_id: Uuid, is_dry_run: bool) -> Result<()> {
         let now_ms = self.parts.metadata.cluster_now_ms();
         self.change_state(topic_id, |topology, topic, state| {
             let (rebuild, tables) = (self.config(topic).rebuild, self.parts.metadata.tables());
@@ -78,6 +78,9 @@ impl Tables {
                 return Err(Code::Conflict.because(format!(
                     "a new table may have other rows, because {cause}. {LOSSY_REMEDY}"
                 )));
+            }
+            if is_dry_run {
+                return Ok(());
             }
             let (commit, store_id) = (state.progress.commit, topology.tier_store_id);
             // A copy of the cluster must not take the original's location for one of its own.

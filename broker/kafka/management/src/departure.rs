@@ -13,12 +13,14 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use strandline_protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponsePartition;
-use strandline_protocol::messages::{DescribeTopicPartitionsRequest, UnregisterBrokerRequest};
+use strandline_protocol::messages::{
+    DescribeClusterRequest, DescribeTopicPartitionsRequest, UnregisterBrokerRequest,
+};
 use strandline_settings::own_settings::{BROKER_DRAIN, BROKER_HELD};
 
 use crate::answer::check;
-use crate::configs;
 use crate::orphans::RemainingReplicas;
+use crate::{configs, rights};
 
 /// The name with which DescribeTopicPartitions also lists the topics of tenants, as `TENANT/NAME`.
 pub const EVERY_TOPIC: &str = "*/*";
@@ -94,6 +96,23 @@ impl Departing<'_> {
             "all replicas of broker {node} have moved to other brokers; its id must not be used \
              again"
         ));
+        Ok(())
+    }
+
+    /// Fails where [`Self::replace`] would, and changes nothing.
+    pub async fn check_replace(&self, unclean: bool) -> Result<()> {
+        let node = self.node;
+        let is_registered = check_unregister(self.client, node).await?;
+        let left = self.left().await?;
+        ensure!(is_registered || left.replicas > 0, unknown(node));
+        ensure!(
+            unclean || left.orphans.is_empty(),
+            Code::Conflict.because(format!(
+                "no live broker has all records of {}. If broker {node} is lost, add --unclean to \
+                 continue with the best other copies",
+                left.orphan_names()
+            ))
+        );
         Ok(())
     }
 
@@ -173,20 +192,35 @@ impl Departing<'_> {
 
 /// Starts a drain, or lets a broker have partitions again.
 pub async fn set_drain(client: &Client, node: i32, is_drained: bool) -> Result<()> {
-    let names = [BROKER_DRAIN.name, BROKER_HELD.name];
-    switch(client, node, if is_drained { &names[..1] } else { &names }, is_drained).await
+    switch(client, node, drain_switches(is_drained), is_drained, false).await
+}
+
+/// Fails where [`set_drain`] would, and changes nothing.
+pub async fn check_drain(client: &Client, node: i32, is_drained: bool) -> Result<()> {
+    switch(client, node, drain_switches(is_drained), is_drained, true).await
+}
+
+/// The end of a drain also ends a hold.
+fn drain_switches(is_drained: bool) -> Vec<&'static str> {
+    [BROKER_DRAIN.name].into_iter().chain((!is_drained).then_some(BROKER_HELD.name)).collect()
 }
 
 /// Keeps partitions and groups away from a broker that has yet to join, or ends that.
 pub async fn set_held(client: &Client, node: i32, is_held: bool) -> Result<()> {
-    switch(client, node, &[BROKER_HELD.name], is_held).await
+    switch(client, node, vec![BROKER_HELD.name], is_held, false).await
 }
 
-async fn switch(client: &Client, node: i32, names: &[&str], is_on: bool) -> Result<()> {
-    let change = |name: &&str| configs::change(name, is_on.then(|| "true".to_owned()));
-    let changes = names.iter().map(change).collect();
+async fn switch(
+    client: &Client,
+    node: i32,
+    names: Vec<&str>,
+    is_on: bool,
+    validate_only: bool,
+) -> Result<()> {
+    let change = |name| configs::change(name, is_on.then(|| "true".to_owned()));
+    let changes = names.into_iter().map(change).collect();
     let what = format!("broker {node}");
-    configs::alter(client, configs::BROKER, &node.to_string(), changes, false, &what).await
+    configs::alter(client, configs::BROKER, &node.to_string(), changes, validate_only, &what).await
 }
 
 /// Replicas on a broker.
@@ -225,7 +259,7 @@ pub(crate) async fn partitions_on(
 }
 
 /// Removes a stopped broker that has no replicas. The clients are those of [`Departing`].
-pub async fn remove(client: &Client, observer: &Client, node: i32) -> Result<()> {
+pub async fn remove(client: &Client, observer: &Client, node: i32, is_dry_run: bool) -> Result<()> {
     let left = replicas(observer, node).await?;
     if left > 0 {
         let reason = format!(
@@ -234,11 +268,29 @@ pub async fn remove(client: &Client, observer: &Client, node: i32) -> Result<()>
         );
         return Err(in_use(node, &reason));
     }
+    if is_dry_run {
+        ensure!(check_unregister(client, node).await?, unknown(node));
+        return Ok(());
+    }
     match unregister(client, node).await? {
         Unregistered::Removed => Ok(()),
         Unregistered::Unknown => Err(unknown(node)),
         Unregistered::InUse(reason) => Err(in_use(node, &reason)),
     }
+}
+
+/// UnregisterBroker has no `ValidateOnly`, so this checks the right and that the broker is not alive.
+/// Returns whether it is registered.
+async fn check_unregister(client: &Client, node: i32) -> Result<bool> {
+    rights::check_alter_cluster(client, &format!("cannot remove broker {node}")).await?;
+    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+    let brokers = client.request(&request).await?.brokers;
+    let found = brokers.iter().find(|broker| broker.broker_id == node);
+    ensure!(
+        found.is_none_or(|broker| broker.is_fenced),
+        in_use(node, "it is alive; stop it first")
+    );
+    Ok(found.is_some())
 }
 
 fn unknown(node: i32) -> anyhow::Error {

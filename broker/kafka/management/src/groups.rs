@@ -13,9 +13,11 @@ use strandline_protocol::messages::{
     ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
 };
 use strandline_protocol::subscription::CONSUMER;
+use strandline_security::Operation;
 
 use crate::answer::check;
 use crate::coordinator::at_coordinator;
+use crate::rights;
 
 /// The protocol by which a group is coordinated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -68,6 +70,8 @@ pub struct Description {
     pub members: Vec<Member>,
     /// The topics that its members read.
     pub topics: BTreeSet<String>,
+    /// The bit field of the operations that the user may do to it.
+    operations: i32,
 }
 
 #[derive(Debug)]
@@ -143,7 +147,13 @@ fn is_found(code: i16, group: &str) -> Result<bool> {
 }
 
 impl Description {
-    fn new(kind: Kind, state: &str, assignor: &str, members: impl Iterator<Item = Member>) -> Self {
+    fn new(
+        kind: Kind,
+        state: &str,
+        assignor: &str,
+        operations: i32,
+        members: impl Iterator<Item = Member>,
+    ) -> Self {
         let members: Vec<Member> = members.collect();
         Self {
             topics: members.iter().flat_map(|member| member.assignment.keys().cloned()).collect(),
@@ -152,6 +162,7 @@ impl Description {
             protocol_type: kind.name().to_owned(),
             protocol: assignor.to_owned(),
             members,
+            operations,
         }
     }
 }
@@ -175,8 +186,10 @@ impl Member {
 }
 
 async fn consumer(coordinator: &Connection, group: &str) -> Result<Option<Description>> {
-    let request =
-        ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
+    let request = ConsumerGroupDescribeRequest {
+        group_ids: vec![group.into()],
+        include_authorized_operations: true,
+    };
     let answer = ask(coordinator, &request).await?.and_then(|mut answer| answer.groups.pop());
     let found = match answer {
         Some(found) if is_found(found.error_code, group)? => found,
@@ -193,11 +206,20 @@ async fn consumer(coordinator: &Connection, group: &str) -> Result<Option<Descri
             assigned,
         )
     });
-    Ok(Some(Description::new(Kind::Consumer, &found.group_state, &found.assignor_name, members)))
+    Ok(Some(Description::new(
+        Kind::Consumer,
+        &found.group_state,
+        &found.assignor_name,
+        found.authorized_operations,
+        members,
+    )))
 }
 
 pub(crate) async fn share(coordinator: &Connection, group: &str) -> Result<Option<Description>> {
-    let request = ShareGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
+    let request = ShareGroupDescribeRequest {
+        group_ids: vec![group.into()],
+        include_authorized_operations: true,
+    };
     let answer = ask(coordinator, &request).await?.and_then(|mut answer| answer.groups.pop());
     let found = match answer {
         Some(found) if is_found(found.error_code, group)? => found,
@@ -208,12 +230,21 @@ pub(crate) async fn share(coordinator: &Connection, group: &str) -> Result<Optio
         let assigned = assigned.map(|of| (of.topic_name.to_string(), of.partitions.clone()));
         Member::new(&member.member_id, &member.client_id, &member.client_host, None, assigned)
     });
-    Ok(Some(Description::new(Kind::Share, &found.group_state, &found.assignor_name, members)))
+    Ok(Some(Description::new(
+        Kind::Share,
+        &found.group_state,
+        &found.assignor_name,
+        found.authorized_operations,
+        members,
+    )))
 }
 
 async fn streams(coordinator: &Connection, group: &str) -> Result<Option<Description>> {
-    let request =
-        StreamsGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
+    let request = StreamsGroupDescribeRequest {
+        group_ids: vec![group.into()],
+        include_authorized_operations: true,
+        ..Default::default()
+    };
     let answer = ask(coordinator, &request).await?.and_then(|mut answer| answer.groups.pop());
     let found = match answer {
         Some(found) if is_found(found.error_code, group)? => found,
@@ -231,7 +262,13 @@ async fn streams(coordinator: &Connection, group: &str) -> Result<Option<Descrip
         )
     });
     let assignor = found.assignor_name.as_deref().unwrap_or_default();
-    let described = Description::new(Kind::Streams, &found.group_state, assignor, members);
+    let described = Description::new(
+        Kind::Streams,
+        &found.group_state,
+        assignor,
+        found.authorized_operations,
+        members,
+    );
     let subtopologies = found.topology.iter().flat_map(|of| of.subtopologies.iter().flatten());
     let topics = subtopologies.filter(|_| !found.members.is_empty()).flat_map(|of| {
         of.source_topics.iter().chain(of.repartition_source_topics.iter().map(|topic| &topic.name))
@@ -240,7 +277,8 @@ async fn streams(coordinator: &Connection, group: &str) -> Result<Option<Descrip
 }
 
 async fn classic(coordinator: &Connection, group: &str) -> Result<Description> {
-    let request = DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() };
+    let request =
+        DescribeGroupsRequest { groups: vec![group.into()], include_authorized_operations: true };
     let answer = coordinator.request(&request).await?;
     let found = answer.groups.first().context("the broker did not describe the group")?;
     check(found.error_code, None, &format!("group `{group}`"))?;
@@ -254,14 +292,38 @@ async fn classic(coordinator: &Connection, group: &str) -> Result<Description> {
         let instance = member.group_instance_id.as_deref();
         Member::new(&member.member_id, &member.client_id, &member.client_host, instance, topics)
     });
-    let described =
-        Description::new(Kind::Classic, &found.group_state, &found.protocol_data, members);
+    let described = Description::new(
+        Kind::Classic,
+        &found.group_state,
+        &found.protocol_data,
+        found.authorized_operations,
+        members,
+    );
     Ok(Description { protocol_type: found.protocol_type.to_string(), ..described })
 }
 
 /// Deletes a group without members.
 pub async fn delete(client: &Client, group: &str) -> Result<()> {
     at_coordinator(|| delete_once(client, group)).await
+}
+
+/// Fails where [`delete`] would, and changes nothing.
+pub async fn check_delete(client: &Client, group: &str) -> Result<()> {
+    let (found, what) =
+        (at_coordinator(|| describe(client, group)).await?, format!("delete group `{group}`"));
+    rights::require(
+        found.operations,
+        Operation::Delete,
+        ErrorCode::GroupAuthorizationFailed,
+        &what,
+    )?;
+    let refusal = match found.members.is_empty() {
+        false => ErrorCode::NonEmptyGroup,
+        // Before version 6 of DescribeGroups, this is the answer for an unknown group.
+        true if found.state == "Dead" => ErrorCode::GroupIdNotFound,
+        true => ErrorCode::None,
+    };
+    check(refusal.code(), None, &what)
 }
 
 async fn delete_once(client: &Client, group: &str) -> Result<()> {

@@ -31,6 +31,7 @@ pub mod quotas;
 pub mod reading;
 pub mod record_filter;
 pub mod repair;
+pub mod rights;
 pub mod terminal;
 pub mod tier_cost;
 pub mod time_range;

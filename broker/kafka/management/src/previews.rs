@@ -5,7 +5,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Error, Result};
 use bytes::Bytes;
-use strandline_admin_api::types::{DeletingChange, DeletionPreview, Loss};
+use strandline_admin_api::types::{DeletingChange, DeletionPreview, Loss, PreviewDeletion};
+use strandline_admin_api::{Code, Problem};
 use strandline_client::Client;
 use strandline_protocol::messages::IncrementalAlterConfigsRequest;
 use strandline_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
@@ -45,12 +46,13 @@ impl Preview {
 }
 
 /// What the same change of each of `owners` would delete. `configs` are as for
-/// [`configs::alter_humane`].
+/// [`configs::alter_humane`]. Unless it `is_dry_run`, the broker makes a restore point for the undo.
 pub async fn preview(
     client: &Client,
     owners: &[Owner<'_>],
     change: DeletingChange,
     configs: &[(String, Option<String>)],
+    is_dry_run: bool,
 ) -> Result<Preview> {
     let resource = |owner: &Owner<'_>| {
         let (resource_type, name) = owner.resource();
@@ -72,9 +74,13 @@ pub async fn preview(
         DeletingChange::Delete => DELETE,
     };
     let resources = owners.iter().map(resource).collect();
-    let answer = client
-        .request(&IncrementalAlterConfigsRequest { resources, validate_only: true, preview })
-        .await?;
+    let request = IncrementalAlterConfigsRequest {
+        resources,
+        validate_only: true,
+        preview,
+        preview_is_dry_run: is_dry_run,
+    };
+    let answer = client.request(&request).await?;
     if answer.preview.is_empty() {
         return Ok(Preview::default());
     }
@@ -85,6 +91,19 @@ pub async fn preview(
     });
     let DeletionPreview { losses, warnings } = serde_json::from_slice(&answer.preview)?;
     Ok(Preview { losses, warnings, refusals: refusals.collect() })
+}
+
+/// The same over the admin API. An older broker refuses the field `dry_run`, and is asked without it.
+pub async fn request(
+    admin: &strandline_admin_api::Client,
+    request: PreviewDeletion,
+) -> Result<DeletionPreview, Problem> {
+    match admin.call(request.clone()).await {
+        Err(problem) if problem.code == Code::Invalid && request.dry_run.is_some() => {
+            admin.call(PreviewDeletion { dry_run: None, ..request }).await
+        }
+        answer => answer,
+    }
 }
 
 /// The field `Preview` of the response.
@@ -115,7 +134,14 @@ pub fn describe(loss: &Loss) -> String {
             let limits: String = loss.undo_limits.iter().flat_map(|limit| [" ", limit]).collect();
             let what =
                 if limits.is_empty() { "them back" } else { "back what the object store has" };
-            format!("Until {}, `{command}` brings {what}.{limits}", time(until_ms))
+            let until = time(until_ms);
+            match loss.dry_run {
+                // Without a restore point, `command` could lack records.
+                true => format!(
+                    "Without --dry-run, it names a command that brings {what} until about {until}.{limits}"
+                ),
+                false => format!("Until {until}, `{command}` brings {what}.{limits}"),
+            }
         }
         None if loss.topic.is_empty() => return describe_records(loss),
         None => "That cannot be undone, because the topic is not uploaded to an object store."

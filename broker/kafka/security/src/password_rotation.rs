@@ -42,6 +42,7 @@ pub enum RotationError {
 impl Users {
     /// Gives `user` a new password at the request of a client of `tenant`, and returns when the
     /// former one ends, in milliseconds since 1970. A repeat can only shorten the overlap.
+    /// Without a `password`, it only makes the checks that need none.
     ///
     /// # Errors
     /// See [`RotationError`].
@@ -49,7 +50,7 @@ impl Users {
         &self,
         tenant: &Tenant,
         user: &str,
-        password: Secret,
+        password: Option<Secret>,
         overlap: Duration,
     ) -> Result<i64, RotationError> {
         if overlap > OVERLAP_MAX {
@@ -58,6 +59,8 @@ impl Users {
         self.metadata.catch_up().await?;
         let of_user = self.metadata.topology().credentials.of_user(user).cloned();
         let of_user = of_user.ok_or(RotationError::UnknownUser)?;
+        let end_after = |now: i64| now.saturating_add(overlap.as_millis().try_into().unwrap_or(0));
+        let Some(password) = password else { return Ok(end_after(self.clock.unix_millis())) };
         let former_end = of_user.values().find_map(|of| Some(of.former.as_ref()?.until_ms));
         let derive = move || -> Vec<RotatedKeys> {
             let keys = of_user.iter().filter_map(|(&mechanism, current)| {
@@ -71,7 +74,7 @@ impl Users {
         };
         let keys = self.hash_new_password(tenant, derive).await?;
         let now = self.clock.unix_millis();
-        let until_ms = now.saturating_add(i64::try_from(overlap.as_millis()).unwrap_or(0));
+        let until_ms = end_after(now);
         let is_same = keys.iter().all(|keys| keys.stored_key == keys.replaced_key);
         let until_ms = match (is_same, former_end.filter(|end| *end > now)) {
             (true, Some(end)) => end.min(until_ms),

@@ -153,7 +153,7 @@ fn resolve(
 }
 
 /// Brokers would create `__consumer_offsets` again, and its readers would miss the new offsets.
-fn check_not_written(broker: &Broker, topic: &Topic) -> Result<(), ApiError> {
+pub(super) fn check_not_written(broker: &Broker, topic: &Topic) -> Result<(), ApiError> {
     if topic.is_derived() && broker.settings.get(&OFFSETS_TOPIC_ENABLE) {
         let text = "Brokers write this topic. Set offsets.topic.enable=false before you delete it.";
         return Err(ApiError::new(ErrorCode::PolicyViolation, text));
@@ -161,7 +161,7 @@ fn check_not_written(broker: &Broker, topic: &Topic) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn check_enabled(broker: &Broker, context: &RequestContext) -> Result<(), ApiError> {
+pub(super) fn check_enabled(broker: &Broker, context: &RequestContext) -> Result<(), ApiError> {
     if broker.settings.get(&DELETE_TOPIC_ENABLE) {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! Our own field `Preview` of IncrementalAlterConfigs: what a change would delete. Nothing is changed.
+//! Our own field `Preview` of IncrementalAlterConfigs: what a change would delete.
 //!
 //! | `Preview` | the change of each resource |
 //! |---|---|
@@ -8,6 +8,8 @@
 //!
 //! A resource gets the error that the change would. The response's `Preview` is the admin API's
 //! `DeletionPreview`, as JSON. Clients also set `ValidateOnly`, for brokers that ignore the field.
+//!
+//! The change is not made, but a restore point for its undo is, unless `PreviewIsDryRun` is set.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +28,7 @@ use super::api_error::ApiError;
 use super::authorization::{self, is_allowed};
 use super::config_alteration::{self, Alteration};
 use super::describe_configs::configured_topic;
-use super::{Broker, RequestContext};
+use super::{Broker, RequestContext, delete_topics};
 
 /// The warnings that one preview spells out.
 const WARNINGS_MAX: usize = 50;
@@ -35,6 +37,7 @@ pub(super) async fn handle(
     broker: &Broker,
     context: &RequestContext,
     preview: i8,
+    is_dry_run: bool,
     alterations: Vec<Alteration<'_>>,
 ) -> IncrementalAlterConfigsResponse {
     let (mut responses, mut changes) = (Vec::new(), BTreeMap::new());
@@ -72,7 +75,7 @@ pub(super) async fn handle(
     }
     let mut losses = broker
         .previews
-        .preview(context.tenant.name(), &Vec::from_iter(changes.into_values()))
+        .preview(context.tenant.name(), &Vec::from_iter(changes.into_values()), is_dry_run)
         .await;
     // The defaults of the brokers reach topics that the request has not named.
     let sees = |topic: &str| {
@@ -137,13 +140,18 @@ fn of_topic(
     deletion: Deletion,
 ) -> Result<Vec<(Arc<Topic>, Consequences)>, ApiError> {
     let deletes_topic = deletion == Deletion::Topic;
-
+    if deletes_topic {
+        delete_topics::check_enabled(broker, context)?;
+    }
     if !(deletes_topic && is_allowed(broker, context, Operation::Delete, Resource::CLUSTER)) {
         authorization::require(broker, context, Operation::Delete, Resource::topic(name))
             .map_err(ApiError::plain)?;
     }
     let topology = broker.metadata.topology();
     let topic = configured_topic(&topology, &context.tenant, name)?;
+    if deletes_topic {
+        delete_topics::check_not_written(broker, topic)?;
+    }
     if topic.is_protected() {
         let consequence =
             if deletes_topic { "it cannot be deleted" } else { "its records cannot be deleted" };

@@ -22,8 +22,15 @@ pub async fn handle(
 ) -> IncrementalAlterConfigsResponse {
     let alterations = request.resources.iter().map(alteration).collect();
     if request.preview != 0 {
-        return Box::pin(deletion_preview::handle(broker, context, request.preview, alterations))
-            .await;
+        let (preview, is_dry_run) = (request.preview, request.preview_is_dry_run);
+        return Box::pin(deletion_preview::handle(
+            broker,
+            context,
+            preview,
+            is_dry_run,
+            alterations,
+        ))
+        .await;
     }
     let altered = alter(broker, context, alterations, request.validate_only).await;
     let response = |altered: Altered| AlterConfigsResourceResponse {

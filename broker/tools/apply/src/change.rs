@@ -91,9 +91,10 @@ impl Change {
     }
 
     /// Fails where the change would, and finds its losses.
-    pub(crate) async fn check(&mut self, admin: &Client) -> Result<(), Problem> {
+    pub(crate) async fn check(&mut self, admin: &Client, is_dry_run: bool) -> Result<(), Problem> {
         if let Some(request) = self.preview.take() {
-            match admin.call(request).await {
+            let request = PreviewDeletion { dry_run: is_dry_run.then_some(true), ..request };
+            match strandline_admin::previews::request(admin, request).await {
                 // An older broker has no previews.
                 Err(problem) if problem.code == Code::NotFound => {}
                 preview => {

@@ -55,6 +55,8 @@ pub struct Target<'a> {
     pub exempt: Option<&'a str>,
     /// Whether to delete what the sections of the file omit.
     pub prune: bool,
+    /// Whether the plan is only shown, so that no restore points are made for its undo.
+    pub is_dry_run: bool,
 }
 
 /// The changes that make the cluster match the file, in the order in which they can be made. It

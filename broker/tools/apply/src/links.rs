@@ -48,8 +48,9 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         }
     }
     let omitted = existing.iter().filter(|name| target.prune && !declared.has(name));
-    let deletion =
-        |name: &String| Change::delete(KIND, name, DeleteLink { name: name.clone(), tenant: None });
+    let deletion = |name: &String| {
+        Change::delete(KIND, name, DeleteLink { name: name.clone(), tenant: None, dry_run: None })
+    };
     changes.extend(omitted.map(deletion));
     Ok(changes)
 }

@@ -62,12 +62,16 @@ pub(crate) async fn compare(
                 based_on: None,
                 limits,
                 policy,
+                dry_run: None,
             }));
         }
     }
     let omitted = existing.into_keys().filter(|name| is_pruned(name));
-    changes
-        .extend(omitted.map(|name| Change::delete(KIND, &name, DeletePlan { name: name.clone() })));
+    changes.extend(
+        omitted.map(|name| {
+            Change::delete(KIND, &name, DeletePlan { name: name.clone(), dry_run: None })
+        }),
+    );
     Ok(changes)
 }
 

@@ -106,8 +106,11 @@ pub(crate) async fn compare(
                 topics.join(", ")
             );
         }
-        Ok(Change::new(Action::Erase, KIND, &name, None)
-            .with(DeleteTenant { tenant: name, erase_protected: None }))
+        Ok(Change::new(Action::Erase, KIND, &name, None).with(DeleteTenant {
+            tenant: name,
+            erase_protected: None,
+            dry_run: None,
+        }))
     };
     // A tenant that exists only through the names of its users was never declared.
     let omitted = existing.into_values().filter(|it| target.prune && it.created_ms.is_some());

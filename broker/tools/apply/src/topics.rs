@@ -206,6 +206,7 @@ fn configure(
             name: change.name.clone(),
             change: DeletingChange::Alter,
             configs: configs.clone(),
+            dry_run: None,
         });
         let request = AlterTopicConfigs { name: change.name.clone(), configs, dry_run: false };
         change.add_check(AlterTopicConfigs { dry_run: true, ..request.clone() });

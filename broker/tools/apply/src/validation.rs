@@ -21,15 +21,17 @@ pub(crate) async fn validate(
     // The broker would judge by rules that are about to change.
     let changes_rules = changes.iter().any(|it| it.kind == plans::KIND && it.name == Plan::CLUSTER);
     let changes_rights = changes.iter().any(|it| it.kind == acls::KIND);
-    let checks = stream::iter(changes).map(async |change| match change.check(target.admin).await {
-        // An older broker lacks some of the checks.
-        Err(problem) if problem.code == Code::NotFound => Ok(()),
-        Err(problem) if problem.code == Code::Forbidden && changes_rights => Ok(()),
-        Err(_) if changes_rules && !change.is_deletion() => Ok(()),
-        checked => checked.with_context(|| {
-            let Change { action, kind, name, line, .. } = change;
-            format!("{}: cannot {action} {kind} {name}; nothing was changed", file.place(*line))
-        }),
+    let checks = stream::iter(changes).map(async |change| {
+        match change.check(target.admin, target.is_dry_run).await {
+            // An older broker lacks some of the checks.
+            Err(problem) if problem.code == Code::NotFound => Ok(()),
+            Err(problem) if problem.code == Code::Forbidden && changes_rights => Ok(()),
+            Err(_) if changes_rules && !change.is_deletion() => Ok(()),
+            checked => checked.with_context(|| {
+                let Change { action, kind, name, line, .. } = change;
+                format!("{}: cannot {action} {kind} {name}; nothing was changed", file.place(*line))
+            }),
+        }
     });
     checks.buffered(CONCURRENT_READS).try_collect().await
 }

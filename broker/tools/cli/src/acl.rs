@@ -36,6 +36,8 @@ pub(super) async fn run(arguments: Acl) -> Result<()> {
             ensure!(!rules.is_empty(), "no ACL matches; list ACLs with: strandline acl list");
             show(format, &rules)?;
             if dry_run {
+                strandline_admin::rights::check_alter_cluster(&client, "cannot delete ACLs")
+                    .await?;
                 return Ok(changed(format, "nothing was changed, because of --dry-run")?);
             }
             delete(&client, &rules).await?;

@@ -24,7 +24,8 @@ pub(super) enum Mode {
 pub(super) async fn run(arguments: Apply) -> Result<()> {
     let admin = AdminPort::of(&arguments.target).await?;
     let caller = &identify(&admin, admin.login()).await?;
-    let target = Target { admin: &admin, caller, exempt: None, prune: arguments.prune };
+    let (prune, is_dry_run) = (arguments.prune, arguments.dry_run);
+    let target = Target { admin: &admin, caller, exempt: None, prune, is_dry_run };
     let mode = match (arguments.dry_run, arguments.yes) {
         (true, _) => Mode::DryRun,
         (false, true) => Mode::Unconfirmed,
@@ -80,7 +81,7 @@ pub(super) async fn apply(
 pub(super) async fn export(arguments: Export) -> Result<()> {
     let admin = AdminPort::of(&arguments.target).await?;
     let caller = &identify(&admin, admin.login()).await?;
-    let target = Target { admin: &admin, caller, exempt: None, prune: false };
+    let target = Target { admin: &admin, caller, exempt: None, prune: false, is_dry_run: false };
     let exported = strandline_apply::export(target).await?;
     match arguments.output.output {
         DataFormat::Text => Ok(output::text(&exported.yaml()?)?),

@@ -43,6 +43,14 @@ impl DepartureTarget {
         would(self.output.output, action)
     }
 
+    /// Waits for an operation. A dry run has started none.
+    async fn follow(&self, admin: &AdminPort, started: Operation) -> Result<()> {
+        if !self.dry_run {
+            follow(admin, started, Interrupt::Leaves).await?.check()?;
+        }
+        Ok(())
+    }
+
     /// Runs `work` in this process, and shows its progress.
     async fn run(
         &self,
@@ -58,27 +66,35 @@ impl DepartureTarget {
 
 /// Moves all replicas off a broker.
 pub(super) async fn drain(broker: i32, target: DepartureTarget) -> Result<()> {
-    if target.dry_run {
-        return target.preview(broker, "move all replicas off the broker").await;
-    }
+    let dry_run = target.dry_run.then_some(true);
     match target.admin()? {
         Some(admin) => {
-            let started = admin.call(DrainBroker { broker }).await?;
-            follow(&admin, started, Interrupt::Leaves).await?.check()?;
+            let started = admin.call(DrainBroker { broker, dry_run }).await?;
+            target.follow(&admin, started).await?;
+        }
+        None if target.dry_run => {
+            departure::check_drain(&target.bootstrap.connect().await?, broker, true).await?;
         }
         None => target.run(broker, async |departing| departing.drain().await).await?,
+    }
+    if target.dry_run {
+        return target.preview(broker, "move all replicas off the broker").await;
     }
     target.report(broker, "drained")
 }
 
 /// Lets a drained broker have partitions again.
 pub(super) async fn undo(broker: i32, target: DepartureTarget) -> Result<()> {
+    let dry_run = target.dry_run.then_some(true);
+    match target.admin()? {
+        Some(admin) => admin.call(UndoDrain { broker, dry_run }).await?,
+        None if target.dry_run => {
+            departure::check_drain(&target.bootstrap.connect().await?, broker, false).await?;
+        }
+        None => departure::set_drain(&target.bootstrap.connect().await?, broker, false).await?,
+    }
     if target.dry_run {
         return target.preview(broker, "let the broker have partitions again").await;
-    }
-    match target.admin()? {
-        Some(admin) => admin.call(UndoDrain { broker }).await?,
-        None => departure::set_drain(&target.bootstrap.connect().await?, broker, false).await?,
     }
     note(format!("broker {broker} can be assigned partitions again"));
     target.report(broker, "active")
@@ -86,15 +102,16 @@ pub(super) async fn undo(broker: i32, target: DepartureTarget) -> Result<()> {
 
 /// Removes a stopped broker that has no replicas.
 pub(super) async fn remove(broker: i32, target: DepartureTarget) -> Result<()> {
-    if target.dry_run {
-        return target.preview(broker, "remove the broker, if it is drained and stopped").await;
-    }
+    let dry_run = target.dry_run.then_some(true);
     match target.admin()? {
-        Some(admin) => admin.call(RemoveBroker { broker }).await?,
+        Some(admin) => admin.call(RemoveBroker { broker, dry_run }).await?,
         None => {
             let client = target.bootstrap.connect().await?;
-            departure::remove(&client, &client, broker).await?;
+            departure::remove(&client, &client, broker, target.dry_run).await?;
         }
+    }
+    if target.dry_run {
+        return target.preview(broker, "remove the broker").await;
     }
     note(format!("broker {broker} is removed; its id must not be used again"));
     target.report(broker, "removed")
@@ -102,17 +119,21 @@ pub(super) async fn remove(broker: i32, target: DepartureTarget) -> Result<()> {
 
 /// Removes a lost broker and waits until other brokers have its replicas.
 pub(super) async fn replace(broker: i32, unclean: bool, target: DepartureTarget) -> Result<()> {
-    if target.dry_run {
-        let loss = if unclean { ", and discard the records that only it has" } else { "" };
-        let action = format!("remove the broker if it is stopped, recreate its replicas{loss}");
-        return target.preview(broker, &action).await;
-    }
+    let dry_run = target.dry_run.then_some(true);
     match target.admin()? {
         Some(admin) => {
-            let started = admin.call(ReplaceBroker { broker, unclean }).await?;
-            follow(&admin, started, Interrupt::Leaves).await?.check()?;
+            let started = admin.call(ReplaceBroker { broker, unclean, dry_run }).await?;
+            target.follow(&admin, started).await?;
+        }
+        None if target.dry_run => {
+            target.run(broker, async |departing| departing.check_replace(unclean).await).await?;
         }
         None => target.run(broker, async |departing| departing.replace(unclean).await).await?,
+    }
+    if target.dry_run {
+        let loss = if unclean { ", and discard the records that only it has" } else { "" };
+        let action = format!("remove the broker, recreate its replicas{loss}");
+        return target.preview(broker, &action).await;
     }
     target.report(broker, "removed")
 }

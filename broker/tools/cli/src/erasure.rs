@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use strandline_admin::previews::describe_records;
+use strandline_admin::previews::{self, describe_records};
 use strandline_admin_api::Client;
 use strandline_admin_api::types::{
     DeletingChange, EraseTopic, Erasure, ErasureState, GetErasure, ListErasures, PreviewDeletion,
@@ -106,9 +106,11 @@ async fn show_losses(admin: &Client, names: impl Iterator<Item = &String>) -> bo
         let request = PreviewDeletion {
             name: name.clone(),
             change: DeletingChange::Delete,
+            // An erasure has no undo, so it needs no restore point.
+            dry_run: Some(true),
             ..Default::default()
         };
-        for loss in admin.call(request).await.unwrap_or_default().losses {
+        for loss in previews::request(admin, request).await.unwrap_or_default().losses {
             note(format!("{} An erasure cannot be undone.", describe_records(&loss)));
             has_records = true;
         }

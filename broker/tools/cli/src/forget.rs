@@ -39,7 +39,7 @@ pub(super) async fn run(
         }
         Box::pin(tombstones::write(&client, topic, &matches)).await?;
     } else if key.dry_run {
-        super::preview::check_topic(&port, topic).await?;
+        port.call(ForgetValues { dry_run: Some(true), ..request.clone() }).await?;
         let time = request.before_ms.map_or_else(|| "now".to_owned(), |ms| date(ms).to_string());
         let action = format!("remove the values of {topic} that were replaced before {time}");
         return would(format, action);

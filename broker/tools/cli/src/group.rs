@@ -49,6 +49,7 @@ pub(super) async fn run(arguments: Group) -> Result<()> {
             let delete = async |group: String| {
                 let result = json!({ "group": group, "dry_run": dry_run });
                 if dry_run {
+                    groups::check_delete(&client, &group).await?;
                     return Ok((result, format!("would delete {}", printable(&group))));
                 }
                 delete(&client, &group).await?;

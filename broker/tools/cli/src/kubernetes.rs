@@ -51,7 +51,8 @@ async fn finish(upgrade: &Upgrade, resources: Option<&Path>, prune: bool) -> Res
     allow_metrics(&admin).await?;
     if let Some(file) = resources {
         let caller = &strandline_apply::identify(&admin, admin.login()).await?;
-        let target = Target { admin: &admin, caller, exempt: Some(METRICS_USER), prune };
+        let target =
+            Target { admin: &admin, caller, exempt: Some(METRICS_USER), prune, is_dry_run: false };
         apply(target, file, Mode::Confirm, DataFormat::Text).await?;
     }
     Ok(())

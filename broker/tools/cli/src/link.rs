@@ -67,12 +67,13 @@ pub(super) async fn run(arguments: Link) -> Result<()> {
         }
         LinkCommand::Failback(arguments) => failback::run(&admin, &here, arguments, format).await,
         LinkCommand::Delete { name, dry_run: true } => {
-            let links = admin.all(ListLinkDefinitions { tenant, ..Default::default() }).await?;
-            ensure!(links.iter().any(|link| link.name == name), "there is no link `{name}`");
+            admin.call(DeleteLink { name: name.clone(), tenant, dry_run: Some(true) }).await?;
             would(format, format!("delete the link {name}, and leave its topics read-only"))
         }
         LinkCommand::Delete { name, .. } => {
-            admin.call(DeleteLink { name: name.clone(), tenant: tenant.clone() }).await?;
+            admin
+                .call(DeleteLink { name: name.clone(), tenant: tenant.clone(), dry_run: None })
+                .await?;
             // The link is deleted whether or not this is answered.
             if let Err(error) = note_stranded(&admin, tenant).await {
                 note(format!("warning: cannot list the topics that stay read-only: {error:#}"));

@@ -19,6 +19,7 @@ mod cluster_drain;
 mod command_config;
 mod config;
 mod consume;
+mod copy_outcome;
 mod descriptors;
 mod dev;
 mod directory_owner;

@@ -1,6 +1,6 @@
 //! `strandline plan`: the limits and the topic policy of tenants.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use serde_json::json;
 use strandline_admin::answer::assignments;
 use strandline_admin::plans::limit_text;
@@ -23,6 +23,14 @@ pub(super) async fn run(arguments: Plan) -> Result<()> {
         PlanCommand::Set { name, based_on, limit, policy, dry_run } => {
             let changes = [&limit[..], &policy[..]].concat().join(", ");
             let (limits, policy) = (assignments(&limit)?, assignments(&policy)?);
+            let request = SetPlan {
+                name: name.clone(),
+                based_on,
+                limits,
+                policy,
+                dry_run: dry_run.then_some(true),
+            };
+            let set = admin.call(request).await?;
             if dry_run {
                 let plans = admin.all(ListPlans::default()).await?;
                 let action = match plans.iter().find(|plan| plan.name == name) {
@@ -31,17 +39,16 @@ pub(super) async fn run(arguments: Plan) -> Result<()> {
                 };
                 return would(format, format!("{action} with [{changes}]"));
             }
-            show(&admin.call(SetPlan { name, based_on, limits, policy }).await?, format)
+            show(&set, format)
         }
         PlanCommand::Delete { name, dry_run } => {
             let is_built_in = strandline_metadata::Plan::is_built_in(&name);
+            admin.call(DeletePlan { name: name.clone(), dry_run: dry_run.then_some(true) }).await?;
             if dry_run {
                 let tenants = admin.call(GetPlan { name: name.clone() }).await?.tenants;
-                ensure!(is_built_in || tenants == 0, "{tenants} tenants have the plan `{name}`");
                 let action = if is_built_in { "reset" } else { "delete" };
                 return would(format, format!("{action} the plan {name} of {tenants} tenants"));
             }
-            admin.call(DeletePlan { name: name.clone() }).await?;
             let text = format!("{} {name}", if is_built_in { "reset" } else { "deleted" });
             Ok(report(format, &json!({ "plan": name, "is_built_in": is_built_in }), text)?)
         }

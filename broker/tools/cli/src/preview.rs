@@ -4,10 +4,9 @@ use std::io::IsTerminal as _;
 
 use anyhow::{Result, ensure};
 use strandline_admin::previews::{self, Preview, describe};
-use strandline_admin_api::types::{DeletingChange, Loss, PreviewDeletion};
+use strandline_admin_api::types::{DeletingChange, Loss};
 use strandline_client::Client;
 
-use super::admin::AdminPort;
 use super::arguments::Consent;
 use super::configs::Owner;
 use super::output::{confirm, note};
@@ -22,7 +21,7 @@ pub(super) async fn show(
     (change, configs): (DeletingChange, &[(String, Option<String>)]),
     consent: Consent,
 ) -> Result<Preview> {
-    let preview = previews::preview(client, owners, change, configs).await?;
+    let preview = previews::preview(client, owners, change, configs, consent.dry_run).await?;
     let mut losses: Vec<&Loss> = preview.losses.iter().collect();
     losses.sort_by_key(|loss| std::cmp::Reverse(loss.bytes));
     losses.iter().take(SHOWN_MAX).map(|loss| describe(loss)).for_each(note);
@@ -35,13 +34,6 @@ pub(super) async fn show(
         ask("Delete these records?")?;
     }
     Ok(preview)
-}
-
-/// Fails unless the topic exists. Unlike `GetTopic`, a preview also finds `TENANT/NAME`.
-pub(super) async fn check_topic(admin: &AdminPort, name: &str) -> Result<()> {
-    let change = DeletingChange::Alter;
-    admin.call(PreviewDeletion { name: name.to_owned(), change, ..Default::default() }).await?;
-    Ok(())
 }
 
 /// Fails if the user declines. Scripts are not asked.

@@ -67,6 +67,7 @@ async fn alter(
 ) -> Result<()> {
     let values: BTreeMap<String, Option<f64>> =
         ops.iter().map(|op| (op.key.to_string(), (!op.remove).then_some(op.value))).collect();
+    quotas::alter_or_check(client, &names_of(entity), ops, dry_run).await?;
     if dry_run {
         let steps = values.iter().map(|(name, value)| match value {
             Some(value) => format!("set {name} to {value}"),
@@ -74,7 +75,6 @@ async fn alter(
         });
         return would(format, steps.collect::<Vec<_>>().join(", "));
     }
-    quotas::alter(client, &names_of(entity), ops).await?;
     let QuotaEntity { user, client_id, ip } = entity;
     let result = json!({ "user": user, "client_id": client_id, "ip": ip, "quotas": values });
     Ok(report(format, &result, "the quotas now apply on all brokers")?)

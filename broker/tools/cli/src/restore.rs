@@ -9,9 +9,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use object_store::ObjectStore;
 use serde_json::json;
-use strandline_admin_api::types;
+use strandline_admin_api::types::{self, GapKind};
 use strandline_backup::{
-    COMMIT_IN_DOUBT, FormerSetting, Progress, Restore, RestoreError, Restored, RestoredTopic,
+    FormerSetting, PlannedRestore, Progress, Restore, RestoreError, Restored, RestoredTopic,
     Retention, SUPERSEDED, point_date,
 };
 use strandline_log::{AppendError, JournalOptions, LogError};
@@ -27,9 +27,10 @@ use strandline_tiering::transfer::{Copied, open_existing, open_new};
 use strandline_tiering::{StoreLocation, cluster_of, last_seen_ms};
 
 use super::arguments::{DataFormat, Restore as Arguments};
+use super::copy_outcome::conclude;
 use super::directory_owner::give_to_owner;
 use super::operation::describe;
-use super::output::{confirm, note, table, would};
+use super::output::{confirm, failure, note, table, would};
 use super::progress::ProgressLine;
 use super::server::settings;
 
@@ -74,24 +75,18 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
     }
     let tables =
         strandline_backup::table_warnings(Arc::clone(&opened), arguments.at, clock.unix_millis());
-    if arguments.dry_run {
-        // This fails if there is no readable restore point for that time.
-        Box::pin(tables).await?.into_iter().for_each(note);
-        let action = match arguments.at {
-            Some(at) => format!("restore the last restore point before {}", point_date(at)),
-            None => "restore the newest state".to_owned(),
-        };
-        return would(arguments.output.output, action).map(|()| ExitCode::SUCCESS);
-    }
     // If the point cannot be read, the restore says so.
     Box::pin(tables).await.into_iter().flatten().for_each(note);
+    let mut restore =
+        Restore { at_ms: arguments.at, ..new(&settings, Arc::clone(&opened), &clock) };
+    if arguments.dry_run {
+        return dry_run(&arguments, &settings, restore, &own).await.map(|()| ExitCode::SUCCESS);
+    }
     if !arguments.yes && !confirm("Restore it?") {
         note("nothing was changed; add --yes to skip the confirmation");
         return Ok(ExitCode::FAILURE);
     }
     check_join(&settings, opened.as_ref(), arguments.copy_of.is_some()).await?;
-    let mut restore =
-        Restore { at_ms: arguments.at, ..new(&settings, Arc::clone(&opened), &clock) };
     if arguments.copy_of.is_some() {
         let (location, create) =
             (own.parse().map_err(explained)?, settings.get(&TIER_CREATE_BUCKET));
@@ -157,7 +152,7 @@ pub(super) async fn finish(
         Box::pin(init_restored(&settings)).await?;
     }
     give_to_owner(&settings.data_dir())?;
-    report(output, &restored, is_former)?;
+    let printed = report(output, &restored, is_former);
     let factor = restored.topics.values().map(|topic| topic.replication_factor).max().unwrap_or(1);
     if factor > 1 {
         note(match has_peers {
@@ -171,37 +166,54 @@ pub(super) async fn finish(
             ),
         });
     }
-    if !restored.uncertain.is_empty() {
-        note(format!(
-            "The restore may be incomplete: {} had no working leader at the restore point. Their \
-             newest records may be missing, including parts of transactions that other partitions \
-             show as committed. The broker can start with what was restored. For whole \
-             transactions, use --at with an earlier time and another data directory.",
-            restored.uncertain.join(", ")
-        ));
+    let concluded = conclude(&restored.outcome, "restore", &advice(&restored));
+    // A closed pipe must not hide that the restore is incomplete.
+    concluded.map_or_else(|error| Ok(failure(&error)), |()| printed.map(|()| ExitCode::SUCCESS))
+}
+
+/// What to do about a restore that has failed.
+fn advice(restored: &Restored) -> String {
+    let recovery = match restored.damaged.is_empty() && !restored.outcome.has(GapKind::Lost) {
+        true => "The broker can start with what was restored.",
+        false => {
+            "Objects are missing or damaged. If the bucket has versioning, first run `strandline \
+             tier recover`, and restore again into an empty data directory. Otherwise the broker \
+             can start with what was restored, and `strandline topic repair` lets consumers pass \
+             the gaps."
+        }
+    };
+    format!(
+        "{recovery} To try an earlier point instead, use --at and another data directory; \
+         `strandline tier drill --from URL` finds the newest complete one."
+    )
+}
+
+/// Makes the checks of a restore, and names its point. `own` is the store of the new cluster.
+async fn dry_run(
+    arguments: &Arguments,
+    settings: &Settings,
+    restore: Restore,
+    own: &str,
+) -> Result<()> {
+    check_join(settings, restore.store.as_ref(), arguments.copy_of.is_some()).await?;
+    let PlannedRestore { created_ms, damaged } = Box::pin(restore.plan()).await?;
+    if arguments.copy_of.is_some() {
+        own.parse::<StoreLocation>().map_err(explained)?;
+        // A store that does not exist yet would be created.
+        let destination = open(own, &restore.clock).await.ok();
+        Box::pin(restore.check_copy_to(destination)).await?;
     }
-    for partition in &restored.commits_in_doubt {
-        note(format!(
-            "{partition} may show uncommitted records as committed: {COMMIT_IN_DOUBT}. Use --at \
-             with an earlier time and another data directory."
-        ));
-    }
-    if restored.is_complete() {
-        return Ok(if restored.uncertain.is_empty() && restored.commits_in_doubt.is_empty() {
-            ExitCode::SUCCESS
-        } else {
-            ExitCode::FAILURE
-        });
-    }
-    note(
-        "The restore is incomplete, because objects are missing or damaged. If the bucket has \
-         versioning, first run `strandline tier recover`, and restore again into an empty data \
-         directory. Otherwise the broker can start with what was restored, and `strandline topic \
-         repair` lets consumers pass the gaps. To try an earlier point \
-         instead, use --at and another data directory; `strandline tier drill --from URL` finds the \
-         newest complete one.",
-    );
-    Ok(ExitCode::FAILURE)
+    damaged.iter().for_each(|damaged| note(format!("Left out: {damaged}")));
+    let action = match (created_ms.map(point_date), arguments.at) {
+        (None, _) => {
+            "restore the records in segments, because there is no restore point".to_owned()
+        }
+        (Some(time), Some(_)) => format!("restore the restore point of {time}"),
+        (Some(time), None) => format!(
+            "restore the newest state: the restore point of {time}, and the records that were stored since"
+        ),
+    };
+    would(arguments.output.output, action)
 }
 
 /// A restore takes over the prefix in `cluster.join`, so that must not be in use by a cluster that
@@ -300,13 +312,6 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         })
         .collect();
     table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING", "UNCERTAIN"], &rows)?;
-    for ((tenant, name), _) in restored.topics.iter().filter(|(_, t)| !t.is_tiered && t.missing > 0)
-    {
-        let slash = if tenant.is_empty() { "" } else { "/" };
-        note(format!(
-            "Left out: records of {tenant}{slash}{name}, which is not tiered or whose uploads were paused"
-        ));
-    }
     for erased in &restored.erased {
         note(format!("Left out: {erased}, which was erased"));
     }

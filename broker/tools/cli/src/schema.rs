@@ -54,6 +54,7 @@ pub(super) async fn run(mut arguments: Schema) -> Result<()> {
             let subject = subject.unwrap_or_default();
             if let Some(level) = set {
                 if dry_run {
+                    client.dry_run().set_level(&subject, level).await?;
                     let former = client.level(&subject).await?.name();
                     return would(format, format!("replace {former} with {}", level.name()));
                 }
@@ -63,7 +64,9 @@ pub(super) async fn run(mut arguments: Schema) -> Result<()> {
             show(format, &json!({ "compatibility": level }), level)
         }
         SchemaCommand::Delete { subject, number, permanent, dry_run: true } => {
-            would(format, deletion(client, &subject, number, permanent).await?)
+            let numbers = client.dry_run().delete(&subject, number, permanent).await?;
+            let how = if permanent { "permanently " } else { "" };
+            would(format, format!("{how}delete the versions {numbers:?} of {subject}"))
         }
         SchemaCommand::Delete { subject, number, permanent, .. } => {
             let deleted = client.delete(&subject, number, permanent).await?;
@@ -79,24 +82,6 @@ pub(super) async fn run(mut arguments: Schema) -> Result<()> {
             import::run(client, import, &arguments.target.bootstrap.config, format).await
         }
     }
-}
-
-/// What the deletion of a subject or of one version would do.
-async fn deletion(
-    client: &Client,
-    subject: &str,
-    number: Option<i32>,
-    is_permanent: bool,
-) -> Result<String> {
-    let mut versions = client.versions(subject).await?;
-    versions.retain(|document| number.is_none() || document.version == number);
-    let has_live = versions.iter().any(|document| !document.deleted);
-    ensure!(!is_permanent || !has_live, "delete it without --permanent first");
-    versions.retain(|document| document.deleted == is_permanent);
-    let numbers: Vec<i32> = versions.iter().filter_map(|document| document.version).collect();
-    ensure!(!numbers.is_empty(), "{subject} has no such version to delete");
-    let how = if is_permanent { "permanently " } else { "" };
-    Ok(format!("{how}delete the versions {numbers:?} of {subject}"))
 }
 
 fn show(format: DataFormat, json: &Value, text: &str) -> Result<()> {

@@ -41,7 +41,7 @@ impl Setup {
         }
         let Some(file) = &self.file else { return Ok(()) };
         let caller = &identify(admin, None).await?;
-        let target = Target { admin, caller, exempt: None, prune: false };
+        let target = Target { admin, caller, exempt: None, prune: false, is_dry_run: false };
         let changes = Box::pin(strandline_apply::plan(target, file)).await?;
         // Nobody is there to ask, and the file may be older than a change by hand.
         let losing = changes.iter().find(|change| !change.losses.is_empty() || change.resumes);

@@ -60,6 +60,7 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
             Ok(output::report(format, &json!({"topic": topic}), text)?)
         }
         TableCommand::Drop { topic, dry_run: true, .. } => {
+            admin.call(DropTable { topic: topic.clone(), dry_run: Some(true) }).await?;
             let table = admin.call(GetTable { topic }).await?.table;
             let Table { namespace, name, rows, .. } = table;
             output::would(format, format!("drop the table {namespace}.{name} with {rows} rows"))
@@ -241,7 +242,7 @@ async fn drop(admin: &AdminPort, topic: String, yes: bool, format: DataFormat) -
         yes || confirm(&format!("Drop the table {name} with {} rows?{loss}", table.rows)),
         "nothing was changed; add --yes to drop the table {name}"
     );
-    admin.call(DropTable { topic: topic.clone() }).await?;
+    admin.call(DropTable { topic: topic.clone(), dry_run: None }).await?;
     let text = format!(
         "dropped the table {name}{}",
         if is_off { "" } else { "; it is being built again" }

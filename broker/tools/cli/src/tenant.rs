@@ -31,19 +31,21 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
         }
         TenantCommand::List { output } => list(&admin, output.output).await,
         TenantCommand::Describe { name, output } => describe(&admin, name, output.output).await,
-        TenantCommand::Alter { name, plan, mut limit, administrators, output, dry_run: true } => {
-            assignments(&limit)?;
-            admin.call(GetTenant { tenant: name.clone() }).await?;
-            limit.extend(plan.map(|plan| format!("plan={plan}")));
-            limit.extend(administrators.map(|users| format!("administrators={}", users.join(","))));
-            would(output.output, format!("change the tenant {name} with [{}]", limit.join(", ")))
-        }
-        TenantCommand::Alter { name, plan, limit, administrators, output, .. } => {
+        TenantCommand::Alter { name, plan, limit, administrators, output, dry_run } => {
             let (tenant, limits) = (name.clone(), assignments(&limit)?);
+            let mut changes = limit;
+            changes.extend(plan.iter().map(|plan| format!("plan={plan}")));
+            changes
+                .extend(administrators.iter().map(|it| format!("administrators={}", it.join(","))));
             let administrators: Option<BTreeSet<String>> = administrators
                 .map(|users| users.into_iter().filter(|user| !user.is_empty()).collect());
             let named = administrators.clone().unwrap_or_default();
-            admin.call(AlterTenant { tenant, plan, limits, administrators }).await?;
+            let dry_run = dry_run.then_some(true);
+            admin.call(AlterTenant { tenant, plan, limits, administrators, dry_run }).await?;
+            if dry_run.is_some() {
+                let action = format!("change the tenant {name} with [{}]", changes.join(", "));
+                return would(output.output, action);
+            }
             note_unknown_users(&admin, &name, named).await;
             Ok(report(output.output, &json!({ "tenant": name }), format!("changed {name}"))?)
         }
@@ -60,22 +62,21 @@ pub(super) async fn run(arguments: Tenant) -> Result<()> {
         TenantCommand::Usage(usage) => super::tenant_usage::run(&admin, usage).await,
         TenantCommand::Restore(restore) => super::tenant_restore::run(&admin, restore).await,
         TenantCommand::Delete { name, yes, erase_protected, wait, output, dry_run } => {
-            if dry_run || !yes {
-                let loss = describe_loss(&admin, &name, erase_protected).await?;
-                if dry_run {
-                    return would(output.output, format!("delete {loss}"));
-                }
+            let erase_protected = erase_protected.then_some(true);
+            let request = DeleteTenant { tenant: name.clone(), erase_protected, dry_run: None };
+            if dry_run {
+                admin.call(DeleteTenant { dry_run: Some(true), ..request }).await?;
+                let loss = describe_loss(&admin, &name, erase_protected.is_some()).await?;
+                return would(output.output, format!("delete {loss}"));
+            }
+            if !yes {
+                let loss = describe_loss(&admin, &name, erase_protected.is_some()).await?;
                 ensure!(
                     confirm(&format!("Delete {loss}? This cannot be undone.")),
                     "nothing was deleted; confirm at a terminal, or pass --yes"
                 );
             }
-            let erasure = admin
-                .call(DeleteTenant {
-                    tenant: name,
-                    erase_protected: erase_protected.then_some(true),
-                })
-                .await?;
+            let erasure = admin.call(request).await?;
             erasure.pins.iter().flat_map(|pins| pins.warnings()).for_each(note);
             super::erasure::report(&admin, erasure, wait, output.output).await
         }

@@ -6,8 +6,8 @@ use serde_json::json;
 use strandline_admin::pages::RestorePoints;
 use strandline_admin::topics::offsets;
 use strandline_admin_api::types::{
-    AdoptStore, CancelTierMove, CreateRestorePoint, ListObjects, MoveTier, OffloadTopic, Operation,
-    Verification, VerifyTier,
+    AdoptStore, CancelTierMove, CreateRestorePoint, CreatedRestorePoint, ListObjects, MoveTier,
+    OffloadTopic, Operation, Verification, VerifyTier,
 };
 use strandline_admin_api::{Limit, Paged as _};
 use strandline_client::Client;
@@ -15,6 +15,7 @@ use strandline_client::Client;
 use super::admin::AdminPort;
 use super::answer::check_partition;
 use super::arguments::{DataFormat, Tier, TierCommand};
+use super::copy_outcome::conclude;
 use super::operation::{Interrupt, follow};
 use super::output::{changed, line, note, report, table, would};
 use super::{
@@ -97,15 +98,16 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
 }
 
 async fn offload(admin: &AdminPort, name: String, dry_run: bool, format: DataFormat) -> Result<()> {
+    let request =
+        OffloadTopic { name: name.clone(), broker: None, dry_run: dry_run.then_some(true) };
+    let offloaded = admin.call(request).await?;
     if dry_run {
-        super::preview::check_topic(admin, &name).await?;
         return would(
             format,
             format!("upload all records of {name} and delete their local copies"),
         );
     }
     let text = format!("the records of {name} are now read from the object store");
-    let offloaded = admin.call(OffloadTopic { name, broker: None }).await?;
     Ok(report(format, &json!(offloaded), text)?)
 }
 
@@ -113,9 +115,15 @@ async fn offload(admin: &AdminPort, name: String, dry_run: bool, format: DataFor
 async fn snapshot(admin: &AdminPort, format: DataFormat) -> Result<()> {
     let point = admin.call(CreateRestorePoint {}).await?;
     if format == DataFormat::Json {
-        return Ok(super::output::json(&json!(point))?);
+        super::output::json(&json!(point))?;
+    } else {
+        line(describe_point(&point))?;
     }
-    let (mut not_tiered, paused) = (point.not_tiered, point.paused);
+    conclude(&point.outcome, "restore point", "See `strandline status`.")
+}
+
+fn describe_point(point: &CreatedRestorePoint) -> String {
+    let (mut not_tiered, paused) = (point.not_tiered.clone(), &point.paused);
     not_tiered.retain(|topic| !paused.contains(topic));
     let mut text = "created a restore point".to_owned();
     if not_tiered.is_empty() && paused.is_empty() {
@@ -127,11 +135,10 @@ async fn snapshot(admin: &AdminPort, format: DataFormat) -> Result<()> {
         text += &not_tiered.join(", ");
     }
     if !paused.is_empty() {
-        text += "; of these topics it has only the records that were uploaded before their uploads \
-                 were paused (remote.log.copy.disable): ";
+        text += "; the uploads of these topics are paused (remote.log.copy.disable): ";
         text += &paused.join(", ");
     }
-    Ok(line(text)?)
+    text
 }
 
 /// Prints the result of a verification, and fails unless all objects are intact.

@@ -19,10 +19,15 @@ use strandline_security::check_topic_name;
 use super::admin::AdminPort;
 use super::arguments::{Consent, DataFormat, Topic, TopicCommand};
 use super::configs::{self, Owner};
+use super::copy_outcome::conclude;
 use super::erasure::erase_topics;
 use super::output::{json as json_output, line, note, objects, report, report_each, table, would};
 use super::patterns::{NameKind, expand, is_pattern, select};
 use super::{preview, repair};
+
+const INCOMPLETE_ADVICE: &str = "It was created with the records that the object store has. If the \
+    bucket has versioning, `strandline tier recover` may bring back the others: then delete the \
+    topic, and repeat the command with --at.";
 
 pub(super) async fn run(arguments: Topic) -> Result<()> {
     let Topic { mut target, output, mut command } = arguments;
@@ -37,7 +42,12 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
     }
     let bootstrap = &target.bootstrap;
     let format = output.output;
-    let made = |made: StoredTopic| Ok(report(format, &json!(made), made.to_string())?);
+    let made = |made: StoredTopic| {
+        // A closed pipe must not hide that the topic is incomplete.
+        let printed = report(format, &json!(made), made.to_string());
+        conclude(&made.outcome(), "topic", INCOMPLETE_ADVICE)?;
+        Ok(printed?)
+    };
     match command {
         TopicCommand::Clone { source, name, at } => {
             check_topic_name(&name).map_err(Error::msg)?;
@@ -48,8 +58,14 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             made(AdminPort::of(&target).await?.call(UndeleteTopic { name, at_ms: at }).await?)
         }
         TopicCommand::Forget { name, key, before, wait, except_clones, except_table } => {
-            let request =
-                ForgetValues { name, before_ms: before, wait, except_clones, except_table };
+            let request = ForgetValues {
+                name,
+                before_ms: before,
+                wait,
+                except_clones,
+                except_table,
+                dry_run: None,
+            };
             Box::pin(super::forget::run(&target, request, key, format)).await
         }
         TopicCommand::Delete { mut names, consent, erase } if erase.erase => {

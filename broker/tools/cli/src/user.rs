@@ -5,9 +5,9 @@ use std::io::{self, IsTerminal as _};
 use anyhow::{Context as _, Result, ensure};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::json;
-use strandline_admin::{acls, users};
+use strandline_admin::{acls, rights, users};
 use strandline_admin_api::Secret;
-use strandline_admin_api::types::{ListUsers, RotatePassword};
+use strandline_admin_api::types::RotatePassword;
 use strandline_client::Client;
 
 use super::admin::AdminPort;
@@ -21,7 +21,9 @@ pub(super) async fn run(arguments: User) -> Result<()> {
     let (target, format) = (&arguments.target, arguments.output.output);
     match arguments.command {
         UserCommand::Create { name, dry_run: true } => {
-            let is_known = exists(&target.connect().await?, &name).await?;
+            let client = target.connect().await?;
+            rights::check_alter_cluster(&client, &format!("user `{name}`")).await?;
+            let is_known = exists(&client, &name).await?;
             let action = if is_known { "replace the password of" } else { "create the user" };
             would(format, format!("{action} {name}"))
         }
@@ -36,16 +38,15 @@ pub(super) async fn run(arguments: User) -> Result<()> {
         }
         UserCommand::Rotate { name, overlap, dry_run } => {
             let admin = AdminPort::of(target).await?;
+            let overlap_ms = u64::try_from(overlap.as_millis()).unwrap_or(u64::MAX);
+            let request = RotatePassword { name: name.clone(), overlap_ms, ..Default::default() };
             if dry_run {
-                let known = admin.all(ListUsers::default()).await?;
-                ensure!(known.iter().any(|user| user.name == name), "there is no user `{name}`");
+                admin.call(RotatePassword { dry_run: Some(true), ..request }).await?;
                 let overlap = humantime::format_duration(overlap);
                 return would(format, format!("replace the password of {name} within {overlap}"));
             }
-            let overlap_ms = u64::try_from(overlap.as_millis()).unwrap_or(u64::MAX);
             let password = Secret(password()?);
-            let rotated =
-                admin.call(RotatePassword { name: name.clone(), password, overlap_ms }).await?;
+            let rotated = admin.call(RotatePassword { password, ..request }).await?;
             let text = format!(
                 "{name} has a new password; the former one ends at {}",
                 rotated.overlap_end
@@ -86,6 +87,7 @@ async fn exists(client: &Client, name: &str) -> Result<bool> {
 /// What the deletion of a user would do.
 async fn deletion(client: &Client, name: &str, with_acls: bool) -> Result<String> {
     ensure!(exists(client, name).await?, "there is no user `{name}`");
+    rights::check_alter_cluster(client, &format!("user `{name}`")).await?;
     if !with_acls {
         return Ok(format!("delete the user {name}, and keep its ACLs"));
     }

@@ -88,7 +88,9 @@ pub async fn create(kafka: &Client, admin: &strandline_admin_api::Client) -> Res
             is_new = true;
         }
         if is_new {
-            let offload = admin.call(OffloadTopic { name: name.to_owned(), broker: None }).await;
+            let offload = admin
+                .call(OffloadTopic { name: name.to_owned(), broker: None, dry_run: None })
+                .await;
             offload.with_context(|| format!("cannot offload {name}"))?;
         }
     }

@@ -77,7 +77,10 @@ impl Rollout<'_> {
         let (roster, departures) = (self.roster().await?, self.departures().await?);
         for broker in roster.within(0..count).filter(|it| is_draining(&departures, it.id)) {
             (self.log)(&format!("broker {} stays, so its drain is cancelled", broker.id));
-            self.persist(async || self.admin.call(UndoDrain { broker: broker.id }).await).await?;
+            self.persist(async || {
+                self.admin.call(UndoDrain { broker: broker.id, dry_run: None }).await
+            })
+            .await?;
         }
         if count < current {
             roster.check_shrink(count).map_err(anyhow::Error::msg).with_context(refusal)?;
@@ -98,10 +101,11 @@ impl Rollout<'_> {
                 Ok(is_up.then(|| format!("broker {broker} is still running")))
             };
             self.wait_for(is_down).await?;
-            let remove = async || match self.admin.call(RemoveBroker { broker }).await {
-                Err(problem) if problem.code == Code::NotFound => Ok(()),
-                removed => removed,
-            };
+            let remove =
+                async || match self.admin.call(RemoveBroker { broker, dry_run: None }).await {
+                    Err(problem) if problem.code == Code::NotFound => Ok(()),
+                    removed => removed,
+                };
             self.persist(remove)
                 .await
                 .context("a pod was deleted before its broker was drained")?;
@@ -151,7 +155,8 @@ impl Rollout<'_> {
     async fn drain(&self, roster: &Roster<'_>) -> Result<()> {
         let leaving: Vec<i32> = roster.departing(self.brokers).map(|broker| broker.id).collect();
         for &broker in &leaving {
-            self.persist(async || self.admin.call(DrainBroker { broker }).await).await?;
+            self.persist(async || self.admin.call(DrainBroker { broker, dry_run: None }).await)
+                .await?;
         }
         let mut shown = Vec::new();
         loop {
@@ -161,7 +166,10 @@ impl Rollout<'_> {
             let has_begun = departures.len() == leaving.len();
             if let Some(stuck) = departures.iter().find(|it| has_begun && it.obstacle.is_some()) {
                 for &broker in &leaving {
-                    self.persist(async || self.admin.call(UndoDrain { broker }).await).await?;
+                    self.persist(async || {
+                        self.admin.call(UndoDrain { broker, dry_run: None }).await
+                    })
+                    .await?;
                 }
                 bail!("{}. The drain was cancelled", state(stuck));
             }

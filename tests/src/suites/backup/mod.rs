@@ -4,6 +4,7 @@
 
 mod clocks;
 mod clusters;
+mod gaps;
 mod going_back;
 mod growth;
 mod links;
@@ -65,6 +66,10 @@ const CHECKS: &[(&str, Check)] = &[
     ("an older disk rejects writes although the store is slow", promises::slow_store),
     ("a restore keeps the retention of the former brokers", promises::retention),
     ("a pause keeps what was uploaded", promises::paused_uploads),
+    ("gaps: a clone and a restore report a lost segment", gaps::clone),
+    ("gaps: an undelete reports lost tails", gaps::undelete),
+    ("gaps: a restore reports lost tails of a paused topic", gaps::paused),
+    ("gaps: a copy of an earlier point than was asked for fails", gaps::damaged_point),
     ("a topic that is older than the bucket is reported", promises::older_topic),
     ("a clean stop makes a restore point", promises::stopped),
     ("a second snapshot notices lost segments", promises::lost_segments),

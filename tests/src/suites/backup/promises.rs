@@ -269,11 +269,24 @@ pub(super) fn paused_uploads(site: &mut Site) -> Result<()> {
     }
     node.destroy()?;
     ensure!(site.find("after the pause")?.is_empty(), "the uploads have continued");
-    let node = site.start_restored(None)?;
+    // Each restored cluster has a backup of its own, which must have the records too.
+    let mut node = site.start_restored(None)?;
+    for with_time in [false, true] {
+        topic.expect(&node, &uploaded)?;
+        let at_ms = node.snapshot()?;
+        node.destroy()?;
+        node = site.start_restored(with_time.then_some(at_ms))?;
+    }
     topic.expect(&node, &uploaded)?;
     let next = topic.append(&node, "after the restore")?;
     ensure!(next == end + 20, "offsets were used again: the topic ends at {next}");
-    Ok(())
+    let point = eventually(|| node.json("tier snapshot"))?;
+    ensure!(point["outcome"]["gaps"][0]["offsets"] == 20, "the snapshot says {point}");
+    node.client("topic alter orders --set remote.log.copy.disable=false")?.output()?;
+    let all = topic.write(&node, "after the end of the pause")?;
+    node.snapshot()?;
+    node.destroy()?;
+    topic.expect(&site.start_restored(None)?, &all)
 }
 
 /// The health report names a topic that no setting has decided about, until one does.

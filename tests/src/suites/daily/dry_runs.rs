@@ -1,12 +1,13 @@
-//! A dry run says what it would do, and the cluster and the files are the same afterwards.
+//! A dry run says what it would do, or fails as its command does. The cluster and the files are the
+//! same afterwards.
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
 use super::shell::{Shell, broker};
 
-const SETUP: [&str; 13] = [
+const SETUP: [&str; 17] = [
     "topic create people -p 1 -c cleanup.policy=compact",
     "topic create orders -p 1",
     "produce orders --file sale.avsc",
@@ -17,6 +18,10 @@ const SETUP: [&str; 13] = [
     "plan set tiny --based-on small",
     "plan set spare",
     "tenant create acme --plan tiny",
+    "topic create scratch -c remote.storage.enable=false",
+    "topic create vault -c deletion.protection=true",
+    "schema register vault-value sale.avsc",
+    "schema delete vault-value",
     "security create-certs --out certs",
     "profile set other -b BROKER",
     "restore-point create",
@@ -49,6 +54,31 @@ const PREVIEWS: [(&str, &str); 25] = [
     ("cluster init --set data.dir=new", "create a cluster"),
     ("cluster drain 1", "move all replicas"),
     ("restore --from store --yes --set data.dir=new", "the newest state"),
+];
+
+/// Commands that are refused, and a part of the reason that their dry runs must give too.
+const REFUSALS: [(&str, &str); 21] = [
+    ("plan set tiny --based-on small", "only a new plan"),
+    ("plan set tiny --limit topcs=5", "topcs"),
+    ("plan delete small", "built in"),
+    ("plan delete tiny", "give its tenants another plan"),
+    ("tenant alter acme --plan typo", "no plan `typo`"),
+    ("cluster drain 9", "9"),
+    ("cluster drain 9 --admin ADMIN", "no broker 9"),
+    ("cluster drain 9 --undo --admin ADMIN", "no broker 9"),
+    ("cluster remove 9", "no broker 9"),
+    ("cluster remove 1 --admin ADMIN", "still has"),
+    ("cluster replace 9", "no broker 9"),
+    ("cluster replace 1", "alive"),
+    ("cluster replace 1 --unclean --admin ADMIN", "alive"),
+    ("group delete typo", "GROUP_ID_NOT_FOUND"),
+    ("topic forget orders", "cleanup.policy=compact"),
+    ("tier offload scratch", "not tiered"),
+    ("schema delete vault-value --permanent", "is protected"),
+    ("quota set --ip 127.0.0.1 producer_byte_rate=5", "quota"),
+    ("user rotate alice --overlap 31d", "30 days"),
+    ("restore --from store --yes --set data.dir=data", "data"),
+    ("restore --copy-of store --to store --yes --set data.dir=new", "choose an empty prefix"),
 ];
 
 /// These show what the commands above would change.
@@ -84,7 +114,19 @@ pub(super) fn run(dir: &Path) -> Result<()> {
     ] {
         shell.refuses(&format!("{words} typo --dry-run"), "typo")?;
     }
-    shell.refuses("restore --from store --at 1d --dry-run", "no restore point that old")?;
+    let restore = "restore --from store --set data.dir=new --dry-run";
+    shell.refuses(&format!("{restore} --at 1d"), "no restore point that old")?;
+    let points = shell.json("restore-point list")?;
+    let first = points["restore_points"][0]["time"].as_str().context("no restore point")?;
+    let printed = shell.run(&format!("{restore} --at {first}"))?;
+    ensure!(printed.contains(&format!("point of {first}")), "the restore prints `{printed}`");
+    for (words, reason) in REFUSALS {
+        for option in [" --dry-run", ""] {
+            let words = words.replace("ADMIN", broker.admin()) + option;
+            let ended = shell.command(&words)?.input("password two\n").finish()?;
+            ensure!(!ended.is_success() && ended.stderr.contains(reason), "`{words}`: {ended:?}");
+        }
+    }
     let after = state(&shell, dir)?;
     ensure!(after == before, "{before:#?} has become {after:#?}");
     ensure!(!dir.join("new").exists(), "a data directory was created");

@@ -212,7 +212,9 @@ fn protected(site: &Site) -> Result<()> {
     }
     refuses(site.admin(OWNER, "topic delete ledger --erase --yes")?, PROTECTED)?;
     refuses(site.admin(OWNER, "topic delete source --erase --yes")?, "ledger is protected")?;
-    refuses(site.admin(OPERATOR, "tenant delete acme --yes")?, "protected topics: acme/ledger")?;
+    for words in ["tenant delete acme --dry-run", "tenant delete acme --yes"] {
+        refuses(site.admin(OPERATOR, words)?, "protected topics: acme/ledger")?;
+    }
     // AlterConfigs resets what it omits.
     let configs = [("segment.ms", "86400000"), ("remote.storage.enable", "true")];
     let configs = configs

@@ -16,6 +16,7 @@ mod self_service;
 mod support;
 mod tables;
 mod traces;
+mod undo;
 
 use crate::shared::parts::{Part, run_parts};
 use crate::suite::{Class, Need, Suite, When};
@@ -39,6 +40,7 @@ const PARTS: &[Part] = &[
     ("metering", metering::run),
     ("erasure", erasure::run),
     ("deletions", deletions::run),
+    ("undo", undo::run),
     ("commands", commands::run),
     ("self_service", self_service::run),
     ("limits", limits::run),

@@ -44,9 +44,6 @@ const INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The longest time after which objects that roots have kept are checked again.
 const RECHECK_MAX: Duration = Duration::from_secs(3_600);
 
-/// The newest points for the undo of a deletion that are not thinned out.
-const KEPT_POINTS_MAX: usize = 100;
-
 /// Number of partitions whose garbage is in memory at once, and of those that are searched
 /// concurrently.
 const PARTITIONS_AT_ONCE: usize = 256;
@@ -193,12 +190,12 @@ impl Collection {
         let Known { catalog, damaged, points, .. } = &self.known;
         let retention = expiry_ms(0, self.retention);
         let mut expired = catalog.expired(now, retention, |point| !damaged.contains(&point.key));
+        // Each of these was promised as an undo, so their number is limited when they are made.
         let kept = points
             .iter()
-            .rev()
             .filter(|it| it.is_kept && now < expiry_ms(it.object.created_ms, self.retention));
-        let kept: Vec<_> = kept.take(KEPT_POINTS_MAX).map(|point| &point.object).collect();
-        expired.retain(|point| !kept.contains(point));
+        let kept: HashSet<_> = kept.map(|point| &point.object.key).collect();
+        expired.retain(|point| !kept.contains(&point.key));
         let expired: Vec<BackupObject> = expired.into_iter().cloned().collect();
         if !expired.is_empty() && self.service.tier.collector().delete_backup(&expired).await? {
             log_backup(&expired);

@@ -6,7 +6,7 @@ use futures::TryStreamExt as _;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use strandline_metadata::level;
 use strandline_metadata::records::FenceBroker;
-use strandline_tiering::{Keys, NamedSegment, ParsedKey, SegmentEntry};
+use strandline_tiering::{Keys, NamedSegment, ParsedKey, SegmentEntry, UndoOwner};
 use tokio::time::{sleep, timeout};
 
 use super::broker::new_journal;
@@ -14,6 +14,7 @@ use super::consumer::consume;
 use super::reference::Promise;
 use super::steps::PRODUCERS;
 use super::world::{CLUSTER, COMPACTED, Conditions, INCARNATION, PURGED, World, tp};
+use crate::Effort;
 use crate::points::point_reader::Point;
 use crate::restore::log_restore::{LogRestore, Moment, WantedLog};
 use crate::restore::transactions::RestoredTransactions;
@@ -280,4 +281,23 @@ async fn a_gap_after_the_last_tail_is_a_deletion_only_with_proof() {
         assert_eq!([log.missing, log.purged, log.unexplained], expected.map(|share| share * gap));
         assert_eq!(log.readable, world.broker.partition(PURGED).high_watermark() - gap);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn points_for_undos_are_never_thinned_out_however_many_follow() {
+    let world = quiet_world().await;
+    let points = &world.broker.points;
+    let owners = [UndoOwner::of("acme")].into_iter().chain([UndoOwner::of("beta"); 101]);
+    let owners: Vec<_> = owners.collect();
+    for owner in &owners {
+        points.take(Effort::Kept(*owner)).await.unwrap();
+    }
+    for _ in 0..3 {
+        points.take(Effort::Routine).await.unwrap();
+    }
+    let before = points.list().await.unwrap();
+    sleep(Duration::from_secs(3_700)).await;
+    let after = points.list().await.unwrap();
+    assert!(after.len() < before.len(), "no point was thinned out");
+    assert_eq!(after.iter().filter_map(|point| point.undo_owner()).collect::<Vec<_>>(), owners);
 }

@@ -12,7 +12,7 @@ use strandline_tiering::{
 use crate::collect::roots::expiry_ms;
 use crate::points::point_reader::{is_paused, partitions};
 use crate::records::StoredEnd;
-use crate::tails::tail_index::TailIndex;
+use crate::tails::tail_index::{TailIndex, unbroken_end};
 
 /// The parts of a restore point beside its snapshot.
 #[derive(Debug, Default)]
@@ -24,6 +24,8 @@ pub(crate) struct PointObjects {
     pub(crate) incomplete: BTreeMap<TopicPartition, String>,
     /// Those among them whose tail objects have a gap.
     pub(crate) gaps: Vec<TopicPartition>,
+    /// For each topic whose uploads are paused, the number of offsets that the store lacks.
+    pub(crate) paused_offsets: BTreeMap<Uuid, i64>,
 }
 
 /// Relates a snapshot to the objects in the store.
@@ -71,7 +73,10 @@ impl Namer<'_> {
                 }
             } else if is_paused(self.snapshot.topology(), &topic_id) {
                 // No segment will cover these tails before the uploads continue.
-                self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);
+                let ranges = self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);
+                let ranges = ranges.iter().map(|range| range.start_offset..range.end_offset);
+                let lacking = (end_offset - unbroken_end(known, ranges)).max(0);
+                *objects.paused_offsets.entry(topic_id).or_default() += lacking;
             } else if is_paused(&self.metadata.topology(), &topic_id) {
                 // A restore would not read them yet, but the next point can name only what this one does.
                 self.name_tails(tp, unclean_epoch, known..end_offset, &mut objects);

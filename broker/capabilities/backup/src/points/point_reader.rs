@@ -22,6 +22,10 @@ use crate::tails::tail_index::TailIndex;
 /// Why a partition is [uncertain](Point::uncertain).
 pub(crate) const UNCERTAIN: &str = "it had no working leader at the restore point";
 
+/// The gap in a copy of an earlier point than the one that was asked for.
+pub(crate) const EARLIER_POINT: &str = "The restore point for that time is damaged, so an earlier one \
+    was used, and what was written in between may be missing.";
+
 /// A restore point that was read from the store.
 #[derive(Debug)]
 pub(crate) struct Point {
@@ -293,10 +297,13 @@ fn unfinished(entry: &ErasureEntry) -> Erasure {
 /// Whether the uploads of a topic are paused. Its leaders report it as not tiered, because the store
 /// lacks its newest records, but what they have uploaded before stays part of the backup.
 pub(crate) fn is_paused(topology: &Topology, topic_id: &Uuid) -> bool {
-    topology.topic(topic_id).is_some_and(|topic| {
-        let has = |name: &str, value: &str| topic.configs.get(name).is_some_and(|it| it == value);
-        has(REMOTE_LOG_COPY_DISABLE.name, "true") && !has(REMOTE_STORAGE_ENABLE.name, "false")
-    })
+    topology.topic(topic_id).is_some_and(|topic| has_paused_uploads(&topic.configs))
+}
+
+/// The same by the configs of a topic.
+pub(crate) fn has_paused_uploads(configs: &BTreeMap<String, String>) -> bool {
+    let has = |name: &str, value: &str| configs.get(name).is_some_and(|it| it == value);
+    has(REMOTE_LOG_COPY_DISABLE.name, "true") && !has(REMOTE_STORAGE_ENABLE.name, "false")
 }
 
 /// The names of the topics whose uploads are paused.

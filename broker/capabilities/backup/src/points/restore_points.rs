@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use object_store::path::Path;
 use parking_lot::Mutex;
+use strandline_admin_api::types::CopyOutcome;
 use strandline_health::HealthMonitor;
 use strandline_metadata::records::SetConfigs;
 use strandline_metadata::{ClockProblem, Registries, RestoredMetadata, level};
@@ -21,7 +22,9 @@ use strandline_resources::Charge;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_RESTORE_INTERVAL;
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
-use strandline_tiering::{BackupObject, BackupStore, Catalog, RestorePoint, StoreJob, TierError};
+use strandline_tiering::{
+    BackupObject, BackupStore, Catalog, RestorePoint, StoreJob, TierError, UndoOwner,
+};
 
 use tokio::time::Instant;
 
@@ -61,8 +64,9 @@ const SCHEMA_POLL_INTERVAL: Duration = Duration::from_secs(5);
 pub enum Effort {
     /// The next point follows soon, and nobody is told that this one is complete.
     Routine,
-    /// As `Routine`, for the undo of a deletion: the point is not thinned out.
-    Kept,
+    /// As `Routine`, for the undo of a deletion: the point is not thinned out. The caller limits
+    /// the number of such points.
+    Kept(UndoOwner),
     /// The broker is stopping. It makes one attempt, and writes only a complete point, because none
     /// may follow to replace it.
     Last,
@@ -81,6 +85,8 @@ pub struct Taken {
     pub not_tiered: Vec<String>,
     /// Those among them that keep the records which were uploaded before a pause.
     pub paused: Vec<String>,
+    /// What it lacks of the paused topics.
+    pub outcome: CopyOutcome,
     /// The partitions that a restore may not bring back completely, each with its name and the
     /// reason.
     pub incomplete: Vec<(TopicPartition, String)>,
@@ -240,7 +246,7 @@ impl RestorePoints {
         }
         let checks_manifests = effort == Effort::Verified;
         let mut request = StoreRequest { checks_manifests, ..StoreRequest::default() };
-        let mut retries = if matches!(effort, Effort::Routine | Effort::Kept) { 3 } else { 7 };
+        let mut retries = if matches!(effort, Effort::Routine | Effort::Kept(_)) { 3 } else { 7 };
         let mut backoff = Backoff::new(RETRY_PAUSE, Duration::MAX);
         // Leaders check their current manifests. If they replace lost objects meanwhile, only a
         // snapshot from after a successful check is free of them.
@@ -283,7 +289,8 @@ impl RestorePoints {
             backoff.wait().await;
             retries -= 1;
         };
-        self.put(&backup, bytes, &snapshot, objects, effort == Effort::Kept).await
+        let undo_owner = if let Effort::Kept(owner) = effort { Some(owner) } else { None };
+        self.put(&backup, bytes, &snapshot, objects, undo_owner).await
     }
 
     /// Asks again if one of the `decisions` completes meanwhile, because its markers may then be on
@@ -317,9 +324,9 @@ impl RestorePoints {
         bytes: Vec<u8>,
         snapshot: &RestoredMetadata,
         objects: PointObjects,
-        is_kept: bool,
+        undo_owner: Option<UndoOwner>,
     ) -> Result<Taken, RestorePointError> {
-        let (topology, PointObjects { ends, tails, incomplete, .. }) =
+        let (topology, PointObjects { ends, tails, incomplete, paused_offsets, .. }) =
             (snapshot.topology(), objects);
         let not_tiered = ends.iter().filter(|end| !end.is_tiered);
         let not_tiered: BTreeSet<_> =
@@ -327,11 +334,12 @@ impl RestorePoints {
         // A broker of level 3 deletes a tail once segments cover it, even if a point names it.
         let names_objects = topology.level >= level::NAMED_OBJECTS;
         let tails = tails.into_iter().filter(|_| names_objects).map(Into::into).collect();
+        let is_kept = undo_owner.is_some();
         let point = RestorePoint { snapshot: bytes.into(), ends, names_objects, tails, is_kept };
         self.service.tier.confirm().await?;
         let (index, created_ms) =
             (i64::try_from(snapshot.index()).unwrap_or(i64::MAX), self.now_ms());
-        backup.put_point(&point, index, created_ms).await?;
+        backup.put_point(&point, index, created_ms, undo_owner).await?;
         let metadata = &self.service.metadata;
         if metadata.topology().stored_level() < topology.level {
             let raised = metadata.propose(SetConfigs::stored_level(topology.level)).await;
@@ -344,11 +352,16 @@ impl RestorePoints {
         let named = |(tp, reason)| (tp, format!("{}: {reason}", partition_name(topology, &tp)));
         let incomplete = incomplete.into_iter().map(named).collect();
         let paused = paused_topics(topology).into_iter().collect();
-        Ok(Taken { created_ms, not_tiered: not_tiered.into_iter().collect(), paused, incomplete })
+        let mut outcome = CopyOutcome::default();
+        for (topic_id, offsets) in paused_offsets {
+            outcome.add_not_uploaded(&topic_name(topology, &topic_id), offsets);
+        }
+        let not_tiered = not_tiered.into_iter().collect();
+        Ok(Taken { created_ms, not_tiered, paused, outcome, incomplete })
     }
 
     /// The time for labels: this broker's clock, without the error that it is known to have.
-    pub(crate) fn now_ms(&self) -> i64 {
+    pub fn now_ms(&self) -> i64 {
         let error = match self.service.metadata.clock_problem() {
             Some(ClockProblem::Differs(ahead) | ClockProblem::Jumped(ahead)) => ahead,
             _ => 0,

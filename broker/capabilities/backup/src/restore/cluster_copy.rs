@@ -17,6 +17,25 @@ use crate::points::point_reader::{Point, cluster_in};
 use crate::restore::cluster_restore::Restore;
 
 impl Restore {
+    /// For a dry run, which reads the original: makes the checks with which [`Self::copy_from`]
+    /// begins. `destination` is `None` if it does not exist yet.
+    ///
+    /// # Errors
+    /// See [`RestoreError`].
+    pub async fn check_copy_to(
+        &self,
+        destination: Option<Arc<dyn ObjectStore>>,
+    ) -> Result<(), RestoreError> {
+        let cluster_id = cluster_in(self.store.as_ref()).await?;
+        let backup = BackupStore::new(Arc::clone(&self.store), cluster_id, Uuid::ZERO);
+        let catalog = backup.catalog().await?;
+        Point::find(&backup, &catalog, self.at_ms, self.clock.unix_millis()).await?;
+        if let Some(to) = destination {
+            transfer(Arc::clone(&self.store), to, cluster_id).is_reserved().await?;
+        }
+        Ok(())
+    }
+
     /// Copies the objects that this restore needs from `original`, which is never written to.
     ///
     /// # Errors
@@ -33,8 +52,7 @@ impl Restore {
         let catalog = backup.catalog().await?;
         let (point, _) =
             Point::find(&backup, &catalog, self.at_ms, self.clock.unix_millis()).await?;
-        let purpose = format!("the copy of cluster {cluster_id}");
-        let transfer = Transfer { from, to: Arc::clone(&self.store), cluster_id, purpose };
+        let transfer = transfer(from, Arc::clone(&self.store), cluster_id);
         transfer.reserve(self.clock.unix_millis()).await?;
         // Segments come last, so that they have the records that the newest tails leave out.
         let tails = point.list_tails(&backup, &catalog, self.at_ms.is_none()).await?.listed;
@@ -49,4 +67,8 @@ impl Restore {
         }
         Ok(transfer.complete().await?)
     }
+}
+
+fn transfer(from: Arc<dyn ObjectStore>, to: Arc<dyn ObjectStore>, cluster_id: Uuid) -> Transfer {
+    Transfer { from, to, cluster_id, purpose: format!("the copy of cluster {cluster_id}") }
 }

@@ -13,15 +13,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::FutureExt as _;
 use object_store::ObjectStore;
+use strandline_admin_api::types::{CopyOutcome, GapKind};
 use strandline_log::JournalOptions;
 use strandline_metadata::{RestoredBy, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
-use strandline_tiering::{BackupObject, BackupStore, Catalog, Erasures};
+use strandline_tiering::{BackupStore, Catalog, Erasures};
 
 use crate::error::RestoreError;
-use crate::points::point_reader::{Point, cluster_in, partition_name, partitions};
+use crate::points::point_reader::{EARLIER_POINT, Point, cluster_in, is_paused, partitions};
 use crate::points::retention::{FormerSetting, Retention};
 use crate::restore::access_changes::AccessChanges;
 use crate::restore::deleted_tails::carry_over;
@@ -29,7 +30,7 @@ use crate::restore::log_restore::{
     LogRestore, Moment, RestoredLog, WantedLog, close_journal, open_journal,
 };
 use crate::restore::transactions::RestoredTransactions;
-use crate::restore::{left_out, segments_alone};
+use crate::restore::{left_out, paused_tails, restore_outcome, segments_alone};
 use crate::tails::tail_prefetch::LogWork;
 
 /// The subdirectory with the data that a broker had before the store's newer state replaced it.
@@ -83,12 +84,8 @@ pub struct Restored {
     pub created_ms: Option<i64>,
     /// Objects that are missing or damaged, with the reason.
     pub damaged: Vec<String>,
-    /// Whether some of them may have records that are newer than the point.
-    pub has_unreadable_tails: bool,
-    /// The partitions whose ends the point does not know, as `TOPIC-NUMBER`.
-    pub uncertain: Vec<String>,
-    /// The partitions that may show an uncommitted transaction as committed.
-    pub commits_in_doubt: BTreeSet<String>,
+    /// What it lacks of the point.
+    pub outcome: CopyOutcome,
     /// Topics by tenant and name.
     pub topics: BTreeMap<(String, String), RestoredTopic>,
     /// The topics that have partitions which are newer than the point, with their number.
@@ -124,20 +121,37 @@ pub struct RestoredTopic {
     pub uncertain: usize,
     /// Whether its records are uploaded to the store.
     pub is_tiered: bool,
+    /// Whether its uploads are paused.
+    pub is_paused: bool,
     /// The number of replicas that it gets back as brokers join.
     pub replication_factor: usize,
 }
 
-impl Restored {
-    /// Whether the store has all records of the tiered topics that the point knows of.
-    #[must_use]
-    pub fn is_complete(&self) -> bool {
-        let lacks = |topic: &RestoredTopic| topic.is_tiered && topic.missing > 0;
-        !self.has_unreadable_tails && !self.topics.values().any(lacks)
-    }
+/// What a restore would use.
+#[derive(Debug)]
+pub struct PlannedRestore {
+    /// As in [`Restored`].
+    pub created_ms: Option<i64>,
+    /// Why newer points would be skipped.
+    pub damaged: Vec<String>,
 }
 
 impl Restore {
+    /// Makes the checks with which [`Self::run`] begins, and changes nothing.
+    ///
+    /// # Errors
+    /// See [`RestoreError`].
+    pub async fn plan(&self) -> Result<PlannedRestore, RestoreError> {
+        let cluster_id = cluster_in(self.store.as_ref()).await?;
+        let backup = BackupStore::new(Arc::clone(&self.store), cluster_id, Uuid::ZERO);
+        let catalog = backup.catalog().await?;
+        self.check_empty()?;
+        let erasures = Erasures::read(&backup, &catalog).await?;
+        let (point, damaged) = self.find(&backup, &catalog, &erasures).await?;
+        let created_ms = (!catalog.points().is_empty()).then_some(point.object.created_ms);
+        Ok(PlannedRestore { created_ms, damaged })
+    }
+
     /// Restores the cluster.
     ///
     /// # Errors
@@ -148,7 +162,7 @@ impl Restore {
         let catalog = backup.catalog().await?;
         self.check_empty()?;
         let erasures = Erasures::read(&backup, &catalog).await?;
-        let (mut point, damaged) = self.find(&backup, &catalog, &erasures).await?;
+        let (mut point, mut damaged) = self.find(&backup, &catalog, &erasures).await?;
         let has_point = !catalog.points().is_empty();
         let is_recovery = self.data_dir.join(UNFINISHED).exists();
         // The subdirectory is created only once there is something to restore, because it prevents
@@ -158,7 +172,6 @@ impl Restore {
         let (tables, transactions) =
             (point.metadata.tables().clone(), RestoredTransactions::of_point(&point.metadata));
         let mut logs = LogRestore::new(backup, tables, transactions, journal, &self.clock);
-        *logs.damaged.get_mut() = damaged;
         let superseded = self.data_dir.join(SUPERSEDED);
         if is_recovery && superseded.join("journal").exists() {
             logs.superseded = Some(open_journal(&superseded, &self.journal, &self.clock).await?);
@@ -169,21 +182,18 @@ impl Restore {
             left_out = left_out::find(&logs, &catalog, &point, &erasures).await?;
         }
         let restored = self.restore_logs(&logs, &point, &progress).await?;
-        let is_later = |tail: &BackupObject| tail.modified_ms >= point.object.modified_ms;
-        let has_unreadable_tails =
-            self.at_ms.is_none() && logs.tails.unreadable().any(|(tail, _)| is_later(tail));
         let topics = topics(&point, &restored);
+        let mut outcome = restore_outcome::of(&point, &logs, &restored, &topics, self.at_ms);
+        // Without --at, the later tails make up for a damaged point, except for its new partitions.
+        if has_point && !damaged.is_empty() && (self.at_ms.is_some() || !left_out.is_empty()) {
+            outcome.add(GapKind::Uncertain, None, EARLIER_POINT);
+        }
         let created_ms = has_point.then_some(point.object.created_ms);
         let erased = point.erased.clone();
-        let uncertain = point.uncertain().map(|tp| partition_name(point.metadata.topology(), &tp));
-        let uncertain = uncertain.collect();
-        let in_doubt = restored.iter().filter(|(_, log)| log.is_commit_in_doubt);
-        let commits_in_doubt =
-            in_doubt.map(|(tp, _)| partition_name(point.metadata.topology(), tp)).collect();
         let former_retention = self.retention.restore(&mut point.metadata);
         let access = self.begin_life(&logs, &catalog, point, &restored).await?;
         let revoked_commits = logs.transactions.revoked_commits();
-        let mut damaged = logs.damaged.into_inner();
+        damaged.extend(logs.damaged.into_inner());
         damaged.sort();
         damaged.dedup();
         self.finish(&unfinished)?;
@@ -191,9 +201,7 @@ impl Restore {
             cluster_id,
             created_ms,
             damaged,
-            has_unreadable_tails,
-            uncertain,
-            commits_in_doubt,
+            outcome,
             topics,
             left_out,
             erased,
@@ -287,6 +295,7 @@ impl Restore {
         let index =
             (metadata.topology().level >= level::CLUSTER_LIVES).then_some(object.metadata_index);
         carry_over(logs, &backup, index).await?;
+        paused_tails::carry_over(logs, metadata.topology(), &backup, life, index).await?;
         for journal in logs.superseded.iter().chain([&logs.journal]) {
             close_journal(Arc::clone(journal)).await?;
         }
@@ -400,6 +409,7 @@ fn topics(
         restored.superseded += log.superseded;
         restored.uncertain += usize::from(uncertain.contains(tp) || log.is_commit_in_doubt);
         restored.is_tiered |= log.offsets.is_tiered;
+        restored.is_paused = is_paused(topology, &tp.topic_id);
         restored.replication_factor = topology.wanted_replication_factor(topic);
     }
     topics

@@ -103,7 +103,7 @@ pub(crate) struct RestoredLog {
 }
 
 /// Why a restored log may show records as committed that were not.
-pub const COMMIT_IN_DOUBT: &str = "a transaction was being committed while records were deleted, and \
+pub(crate) const COMMIT_IN_DOUBT: &str = "a transaction was being committed while records were deleted, and \
     a restore point from before level 7 cannot tell it from the producer's next transaction";
 
 /// An empty local log, and the first batches to append to it.

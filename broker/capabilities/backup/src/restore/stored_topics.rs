@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use strandline_admin_api::types::{CopyOutcome, GapKind};
 use strandline_log::{JournalOptions, LogError};
 use strandline_metadata::controller::{clone_schemas, place_on_live};
 use strandline_metadata::records::{
@@ -35,7 +36,10 @@ use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
 use crate::error::{RestoreError, RestorePointError};
-use crate::points::point_reader::{Point, UNCERTAIN, point_date};
+use crate::points::elections::surviving_end;
+use crate::points::point_reader::{
+    EARLIER_POINT, Point, UNCERTAIN, has_paused_uploads, point_date,
+};
 use crate::points::restore_points::{Effort, RestorePoints, newest_tails};
 use crate::points::retention::changed_defaults;
 use crate::restore::admission::Admission;
@@ -92,7 +96,7 @@ pub struct TopicName<'a> {
 }
 
 /// A topic that was created.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct StoredTopic {
     /// Its partitions.
     pub partitions: usize,
@@ -102,6 +106,8 @@ pub struct StoredTopic {
     pub missing: i64,
     /// The time that a clone shows, in milliseconds since 1970.
     pub as_of_ms: i64,
+    /// What it lacks, in words that name no objects, because tenants read them.
+    pub outcome: CopyOutcome,
 }
 
 /// Options of [`StoredTopics`].
@@ -134,8 +140,31 @@ struct Source {
     wanted: WantedLog,
     leader_epoch: i32,
     version: i64,
-    /// Whether its manifest is an old one, whose objects nothing has checked since.
-    checks_manifest: bool,
+}
+
+impl Source {
+    /// The partitions of a deleted topic, whose states are in `tables`.
+    fn of_deleted(topic_id: Uuid, former: &FormerTopic, tables: &Tables) -> Vec<Self> {
+        let sources = former.leader_epochs.iter().zip(0..).map(|(leader_epoch, partition)| {
+            let tp = TopicPartition { topic_id: topic_id, partition };
+            let version = tables.partition_state(&tp).manifest_version;
+            let wanted = WantedLog {
+                tp,
+                start_offset: 0,
+                known_end: None,
+                segments: Vec::new(),
+                moment: Moment::Newest,
+                marked_producers: Some(Vec::new()),
+                is_tiered: true,
+                is_paused: false,
+                // Segments of earlier leaders that are in no manifest may belong to a history that
+                // a restore discarded.
+                leader_epochs: *leader_epoch..leader_epoch.saturating_add(1),
+            };
+            Self { wanted, leader_epoch: *leader_epoch, version }
+        });
+        sources.collect()
+    }
 }
 
 /// The topic to create.
@@ -283,9 +312,12 @@ impl WrittenTopic {
         self.logs.iter().map(|log| log.missing).sum()
     }
 
-    fn summary(&self, as_of_ms: i64) -> StoredTopic {
+    /// `label` is what the user calls it.
+    fn summary(&self, label: &str, as_of_ms: i64) -> StoredTopic {
         let (offsets, missing) = (self.readable(), self.missing());
-        StoredTopic { partitions: self.logs.len(), offsets, missing, as_of_ms }
+        let mut outcome = CopyOutcome::default();
+        outcome.add_lost(label, missing);
+        StoredTopic { partitions: self.logs.len(), offsets, missing, as_of_ms, outcome }
     }
 }
 
@@ -333,7 +365,7 @@ impl StoredTopics {
     ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
         let _running = self.points.service.operations.begin();
-        let (point, catalog) = self.point(source, at_ms).await?;
+        let (point, catalog, damaged) = self.point(source, at_ms).await?;
         let (topology, tables) = (point.metadata.topology(), point.metadata.tables());
         let topic = topology.topic_by_name(source.tenant, source.name);
         let topic =
@@ -350,13 +382,15 @@ impl StoredTopics {
             self.logs(dir, tables.clone(), index, RestoredTransactions::of_clone).await?;
         let cloned = async {
             logs.index(&point, &catalog, false).await.map_err(RestoreError::from)?;
-            let written = self
-                .write_clone(&point, &logs, topic, source.label, target, at_ms.is_some())
-                .await?;
+            let written = self.write_clone(&point, &logs, topic, source.label, target).await?;
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             self.clone_schemas(tables, source, &written.target).await?;
             written.create(&self.metadata).await?;
-            Ok(written.summary(point.object.created_ms))
+            let mut cloned = written.summary(source.label, point.object.created_ms);
+            if !damaged.is_empty() {
+                cloned.outcome.add(GapKind::Uncertain, Some(source.label), EARLIER_POINT);
+            }
+            Ok(cloned)
         };
         let cloned = cloned.boxed().await;
         scratch.close().await?;
@@ -407,12 +441,11 @@ impl StoredTopics {
         topic: &Topic,
         label: &str,
         target: Target,
-        checks_manifest: bool,
     ) -> Result<WrittenTopic, StoredTopicError> {
         let sources = topic.partitions.iter().zip(0..).map(|(registration, partition)| {
             let tp = TopicPartition { topic_id: topic.id, partition };
             let (wanted, leader_epoch) = (point.wanted(tp, &logs.tails), registration.leader_epoch);
-            Source { wanted, leader_epoch, version: 0, checks_manifest }
+            Source { wanted, leader_epoch, version: 0 }
         });
         let sources: Vec<Source> = sources.collect();
         if !sources.iter().any(|source| source.wanted.is_tiered) {
@@ -440,12 +473,12 @@ impl StoredTopics {
         }
     }
 
-    /// The point at `at_ms`, or a new one that has all of `source`.
+    /// The point at `at_ms`, or a new one that has all of `source`, and why later ones were skipped.
     async fn point(
         &self,
         source: TopicName<'_>,
         at_ms: Option<i64>,
-    ) -> Result<(Point, Catalog), StoredTopicError> {
+    ) -> Result<(Point, Catalog, Vec<String>), StoredTopicError> {
         let taken = match at_ms {
             Some(_) => None,
             None => Some(self.points.take(Effort::Complete).boxed().await?),
@@ -453,8 +486,9 @@ impl StoredTopics {
         let backup = self.tier.backup();
         let catalog = backup.catalog().await.map_err(RestoreError::from)?;
         let Some(taken) = taken else {
-            let (point, _) = Point::find(&backup, &catalog, at_ms, self.points.now_ms()).await?;
-            return Ok((point, catalog));
+            let (point, damaged) =
+                Point::find(&backup, &catalog, at_ms, self.points.now_ms()).await?;
+            return Ok((point, catalog, damaged));
         };
         let topology = self.metadata.topology();
         let id = topology.topic_by_name(source.tenant, source.name).map(|topic| topic.id);
@@ -462,8 +496,8 @@ impl StoredTopics {
             return Err(StoredTopicError::Incomplete(reason.clone()));
         }
         // The new point, or one that another broker has made since.
-        let (point, _) = Point::find(&backup, &catalog, None, taken.created_ms).await?;
-        Ok((point, catalog))
+        let (point, damaged) = Point::find(&backup, &catalog, None, taken.created_ms).await?;
+        Ok((point, catalog, damaged))
     }
 
     /// Undeletes a topic under its old name: the one that was deleted last, or the one that had the
@@ -501,25 +535,7 @@ impl StoredTopics {
         let target = Target::of_deleted(&note, former, &self.metadata.topology());
         let target = target.admitted(former.leader_epochs.len(), admission)?;
         let tables = Tables::of_deleted(&note);
-        let sources = former.leader_epochs.iter().zip(0..).map(|(leader_epoch, partition)| {
-            let tp = TopicPartition { topic_id: note.topic_id, partition };
-            let version = tables.partition_state(&tp).manifest_version;
-            let wanted = WantedLog {
-                tp,
-                start_offset: 0,
-                known_end: None,
-                segments: Vec::new(),
-                moment: Moment::Newest,
-                marked_producers: Some(Vec::new()),
-                is_tiered: true,
-                is_paused: false,
-                // Segments of earlier leaders that are in no manifest may belong to a history that
-                // a restore discarded.
-                leader_epochs: *leader_epoch..leader_epoch.saturating_add(1),
-            };
-            Source { wanted, leader_epoch: *leader_epoch, version, checks_manifest: true }
-        });
-        let sources: Vec<Source> = sources.collect();
+        let sources = Source::of_deleted(note.topic_id, former, &tables);
         let (dir, index) = (&self.options.dir, self.metadata.applied_index());
         let (scratch, mut logs) =
             self.logs(dir, tables, index, RestoredTransactions::of_undeleted).await?;
@@ -532,10 +548,20 @@ impl StoredTopics {
             if !has_any && !is_tiered {
                 return Err(not_stored(topic.label));
             }
-            let written = self.write(&logs, &sources, target).await?;
+            let ends = self.ends_before_deletion(&note, former).await?;
+            let mut written = self.write(&logs, &sources, target).await?;
+            for (log, end) in written.logs.iter_mut().zip(ends) {
+                log.missing += (end - log.offsets.end).max(0);
+            }
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             written.create(&self.metadata).await?;
-            Ok(written.summary(note.deleted_timestamp))
+            let mut undeleted = written.summary(topic.label, note.deleted_timestamp);
+            if has_paused_uploads(&former.configs) {
+                let detail =
+                    "Left out: any records that were written while the uploads were paused";
+                undeleted.outcome.add(GapKind::NotUploaded, Some(topic.label), detail);
+            }
+            Ok(undeleted)
         };
         let undeleted = undeleted.boxed().await;
         scratch.close().await?;
@@ -557,6 +583,27 @@ impl StoredTopics {
             None => named.max_by_key(|note| note.deleted_timestamp),
         };
         note.cloned()
+    }
+
+    /// Where the partitions of a deleted topic ended in the last point before its deletion, or zero.
+    /// Its note has no ends, so only that point shows that the last tails are lost.
+    async fn ends_before_deletion(
+        &self,
+        note: &DeletedTopic,
+        former: &FormerTopic,
+    ) -> Result<Vec<i64>, RestoreError> {
+        let backup = self.tier.backup();
+        let catalog = backup.catalog().await?;
+        let mut earlier = catalog.candidates(Some(note.deleted_timestamp), self.points.now_ms());
+        // A restore may have discarded the records of another life.
+        earlier.retain(|point| point.store_id == backup.store_id());
+        let point = Point::first_readable(&backup, earlier, &mut Vec::new()).await?;
+        let end = |(partition, unclean_epoch): (i32, &i32)| {
+            let tp = TopicPartition { topic_id: note.topic_id, partition };
+            let end = point.as_ref().and_then(|point| surviving_end(point, tp, *unclean_epoch));
+            end.filter(|end| end.is_tiered).map_or(0, |end| end.end_offset)
+        };
+        Ok((0..).zip(former.unclean_epochs.iter()).map(end).collect())
     }
 
     /// Reads the directories of the tails that may have the newest records of a deleted topic.
@@ -633,11 +680,9 @@ impl StoredTopics {
         let from = source.wanted.tp;
         let to = TopicPartition { topic_id: id, ..from };
         let mut restored = logs.restore(source.wanted.clone()).await?;
-        if source.checks_manifest {
-            let missing = logs.missing_in_manifest(from).await?;
-            restored.missing += missing;
-            restored.readable -= missing;
-        }
+        let missing = logs.missing_in_manifest(from).await?;
+        restored.missing += missing;
+        restored.readable -= missing;
         let log = logs.journal.log(&from).ok_or(LogError::Stopped)?;
         log.roll();
         let segments = log.sealed_segments().into_iter();

@@ -320,7 +320,9 @@ fn changed_topics(then: &Topology, now: &Topology) -> BTreeSet<String> {
 }
 
 async fn missing_if_tiered(logs: &LogRestore, wanted: &WantedLog) -> Result<i64, TierError> {
-    if wanted.is_tiered { logs.missing_in_manifest(wanted.tp).await } else { Ok(0) }
+    // The segments from before a pause are part of the backup too.
+    let is_stored = wanted.is_tiered || wanted.is_paused;
+    if is_stored { logs.missing_in_manifest(wanted.tp).await } else { Ok(0) }
 }
 
 /// Reads all segments of a manifest, and returns the number of offsets in those that are damaged.

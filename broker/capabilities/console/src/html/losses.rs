@@ -18,7 +18,8 @@ const ACCEPTS: &str = "deletes";
 
 /// What emptying or deleting the page's topic would delete, or why the topic refuses that.
 pub(crate) async fn of_topic(cx: &Context<'_>, change: DeletingChange) -> Result<Markup> {
-    let preview = preview(&cx.client, &[Owner::Topic(cx.text("topic"))], change, &[]).await?;
+    let preview =
+        preview(&cx.client, &[Owner::Topic(cx.text("topic"))], change, &[], false).await?;
     Ok(preview
         .allowed()
         .map_or_else(|error| notice("warn", format!("{error:#}")), |found| list(&found.losses)))
@@ -56,7 +57,7 @@ fn config(cx: &Context<'_>) -> Result<[(String, Option<String>); 1]> {
 }
 
 async fn config_preview(cx: &Context<'_>, owner: Owner<'_>) -> Result<Preview> {
-    Ok(preview(&cx.client, &[owner], DeletingChange::Alter, &config(cx)?).await?)
+    Ok(preview(&cx.client, &[owner], DeletingChange::Alter, &config(cx)?, false).await?)
 }
 
 fn list(losses: &[Loss]) -> Markup {

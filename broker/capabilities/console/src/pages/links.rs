@@ -159,7 +159,11 @@ pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
     cx.api()
-        .call(DeleteLink { name: cx.confirmed("name")?.to_owned(), tenant: tenant(cx) })
+        .call(DeleteLink {
+            name: cx.confirmed("name")?.to_owned(),
+            tenant: tenant(cx),
+            dry_run: None,
+        })
         .await?;
     Ok(Done::new(LIST, format!("Deleted the link {}.", cx.text("name")), deletion(cx)))
 }

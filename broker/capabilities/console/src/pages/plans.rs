@@ -91,6 +91,7 @@ pub(super) async fn set(cx: &Context<'_>) -> Result<Done> {
         based_on: cx.required("based-on").ok().map(str::to_owned),
         limits: lines("limits")?,
         policy: lines("policy")?,
+        dry_run: None,
     };
     let plan = cx.api().call(request).await?;
     Ok(Done::new(address("", &plan.name), "Saved the plan.", command(cx, "set")))
@@ -103,6 +104,6 @@ pub(super) fn delete_form(cx: &Context<'_>) -> Result<Page> {
 }
 
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
-    cx.api().call(DeletePlan { name: cx.confirmed("name")?.to_owned() }).await?;
+    cx.api().call(DeletePlan { name: cx.confirmed("name")?.to_owned(), dry_run: None }).await?;
     Ok(Done::new(LIST, "Deleted your settings for the plan.", command(cx, "delete")))
 }

@@ -182,7 +182,9 @@ pub(super) async fn alter(cx: &Context<'_>) -> Result<Done> {
     let (tenant, plan) = (cx.required("tenant")?.to_owned(), chosen_plan(cx));
     let limits =
         assignments(&cx.lines("limits")).map_err(|error| Error::invalid(error.to_string()))?;
-    cx.api().call(AlterTenant { tenant, plan, limits, administrators: None }).await?;
+    cx.api()
+        .call(AlterTenant { tenant, plan, limits, administrators: None, dry_run: None })
+        .await?;
     Ok(done(cx, "The limits are saved.", with_limits(cx, "alter")))
 }
 
@@ -228,8 +230,10 @@ pub(super) async fn delete_form(cx: &Context<'_>) -> Result<Page> {
 pub(super) async fn delete(cx: &Context<'_>) -> Result<Done> {
     let tenant = cx.confirmed("tenant")?;
     let erase_protected = (!cx.text("protected").is_empty()).then_some(true);
-    let erasure =
-        cx.api().call(DeleteTenant { tenant: tenant.to_owned(), erase_protected }).await?;
+    let erasure = cx
+        .api()
+        .call(DeleteTenant { tenant: tenant.to_owned(), erase_protected, dry_run: None })
+        .await?;
     let text = format!("Deleted {tenant}. The erasure of its records has begun.");
     let text = [vec![text], erasure.pins.unwrap_or_default().warnings()].concat().join(" ");
     Ok(Done::new("/console/erasures", text, command(cx, "delete")))

@@ -25,8 +25,9 @@ fn time(cx: &Context<'_>) -> Result<Option<i64>> {
         .map_err(|reason| Error::invalid(format!("Invalid time: {reason}.")))
 }
 
-fn made(topic: &StoredTopic, command: Command) -> Done {
-    Done::new(url("/console/topic", &[("topic", &topic.name)]), format!("{topic}."), command)
+fn made(topic: &StoredTopic, command: Command) -> Result<Done> {
+    let summary = topic.summary().map_err(|failure| Error::invalid(format!("{failure}.")))?;
+    Ok(Done::new(url("/console/topic", &[("topic", &topic.name)]), format!("{summary}."), command))
 }
 
 fn cloning(cx: &Context<'_>) -> Command {
@@ -46,7 +47,7 @@ pub(super) fn clone_form(cx: &Context<'_>) -> Result<Page> {
 
 pub(super) async fn clone(cx: &Context<'_>) -> Result<Done> {
     let (source, name) = (cx.required("topic")?.to_owned(), cx.required("name")?.to_owned());
-    Ok(made(&cx.api().call(CloneTopic { source, name, at_ms: time(cx)? }).await?, cloning(cx)))
+    made(&cx.api().call(CloneTopic { source, name, at_ms: time(cx)? }).await?, cloning(cx))
 }
 
 fn undeletion(cx: &Context<'_>) -> Command {
@@ -66,7 +67,7 @@ pub(super) fn undelete_form(cx: &Context<'_>) -> Result<Page> {
 
 pub(super) async fn undelete(cx: &Context<'_>) -> Result<Done> {
     let request = UndeleteTopic { name: cx.required("name")?.to_owned(), at_ms: time(cx)? };
-    Ok(made(&cx.api().call(request).await?, undeletion(cx)))
+    made(&cx.api().call(request).await?, undeletion(cx))
 }
 
 fn offloading(cx: &Context<'_>) -> Command {
@@ -83,7 +84,7 @@ pub(super) fn offload_form(cx: &Context<'_>) -> Result<Page> {
 
 pub(super) async fn offload(cx: &Context<'_>) -> Result<Done> {
     let name = cx.required("topic")?;
-    cx.api().call(OffloadTopic { name: name.to_owned(), broker: None }).await?;
+    cx.api().call(OffloadTopic { name: name.to_owned(), broker: None, dry_run: None }).await?;
     let text = format!("The records of {name} are now read from the bucket.");
     Ok(Done::new(address(cx, ""), text, offloading(cx)))
 }

@@ -101,6 +101,7 @@ pub(super) async fn rotate(cx: &Context<'_>) -> Result<Done> {
         name: cx.required("name")?.to_owned(),
         password: Secret(cx.required("password")?.to_owned()),
         overlap_ms: u64::try_from(overlap.as_millis()).unwrap_or(u64::MAX),
+        dry_run: None,
     };
     let end = cx.api().call(request).await?.overlap_end;
     let text = format!("{} has a new password. The former one ends at {end}.", cx.text("name"));

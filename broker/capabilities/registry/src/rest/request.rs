@@ -17,6 +17,9 @@ pub(crate) struct Request {
     pub(crate) method: Method,
     /// The caller's, unless the operator's path begins with `/tenants/TENANT`.
     pub(crate) tenant: String,
+    /// Whether the path then begins with `/dry-run`. Unlike a parameter, an older broker cannot
+    /// ignore that and make the change.
+    pub(crate) is_dry_run: bool,
     /// The context of subjects without one, if the path begins with `/contexts/CONTEXT`.
     pub(crate) context: String,
     /// The rest of the path.
@@ -42,12 +45,14 @@ impl Request {
             }
             tenant = path.drain(..2).next_back().unwrap_or_default();
         }
+        let is_dry_run = path.first().is_some_and(|first| first == "dry-run");
+        path.drain(..usize::from(is_dry_run));
         let mut context = DEFAULT_CONTEXT.to_owned();
         if path.len() > 2 && path[0] == "contexts" {
             context = context_name(&path.drain(..2).next_back().unwrap_or_default());
         }
         let query = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
-        Ok(Self { method, tenant, context, path, query, body })
+        Ok(Self { method, tenant, is_dry_run, context, path, query, body })
     }
 
     /// Whether it asks for the schema with an id or a GUID, and for nothing else.

@@ -115,6 +115,8 @@ objects! {
         password: Secret,
         /// How long the former password stays valid, in milliseconds. At most 30 days.
         overlap_ms: u64,
+        /// Only make the checks that need no password, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// The result of a rotation.

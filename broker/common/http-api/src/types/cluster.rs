@@ -84,18 +84,24 @@ objects! {
     struct DrainBroker {
         /// The broker.
         broker: i32,
+        /// Only make the checks. No operation is started, and its id is empty.
+        dry_run: Option<bool>,
     }
 
     /// Lets a drained broker be assigned partitions again.
     struct UndoDrain {
         /// The broker.
         broker: i32,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// Removes a drained and stopped broker from the cluster.
     struct RemoveBroker {
         /// The broker.
         broker: i32,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// Removes a permanently lost broker, and recreates its replicas on other brokers. The cluster
@@ -106,6 +112,8 @@ objects! {
         /// Recover partitions that need this broker from other replicas and the object store, and
         /// give up the records that only this broker has.
         unclean: bool = default,
+        /// Only make the checks. No operation is started, and its id is empty.
+        dry_run: Option<bool>,
     }
 
     /// A cluster.

@@ -18,8 +18,8 @@ choices! {
 
 objects! {
     /// Returns what a change of a topic would delete, and fails if the change would. It needs the
-    /// rights for that change, but does not make it. If records would go, it may create a restore
-    /// point that has them.
+    /// rights for that change, but does not make it. If records would go, it creates a restore
+    /// point that has them, within the caller's share of such points.
     struct PreviewDeletion {
         /// The topic. The operator calls the topic of a tenant `TENANT/NAME`.
         name: String,
@@ -27,6 +27,8 @@ objects! {
         change: DeletingChange,
         /// For `alter`, the configs as in `AlterTopicConfigs`.
         configs: BTreeMap<String, Option<String>> = default,
+        /// Create no restore point, because the change will not be made.
+        dry_run: Option<bool>,
     }
 
     /// What a change would delete.
@@ -61,5 +63,7 @@ objects! {
         undo_until_ms: Option<i64>,
         /// What that command may not bring back, in sentences.
         undo_limits: Vec<String> = default,
+        /// Whether it is of a dry run. That keeps no restore point, so `undo` is only an example.
+        dry_run: bool = default,
     }
 }

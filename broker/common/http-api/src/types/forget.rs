@@ -41,6 +41,8 @@ objects! {
         except_clones: bool = default,
         /// Leave out the topic's Iceberg table.
         except_table: bool = default,
+        /// Only make the checks. No operation is started, and its id is empty.
+        dry_run: Option<bool>,
     }
 
     /// How far the replaced values of a topic are gone.

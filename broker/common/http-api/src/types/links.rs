@@ -110,6 +110,8 @@ objects! {
         name: String,
         /// The tenant whose links are meant. Only the operator needs it.
         tenant: Option<String>,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// Takes one step of `strandline link failback` for a topic: closes it to producers, or lets the

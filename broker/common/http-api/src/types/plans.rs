@@ -29,12 +29,16 @@ objects! {
         /// Rules by `CONFIG.default`, `.min`, `.max`, `.allowed` (values separated by `|`) or
         /// `.forbidden`, such as `{"segment.ms.min": "10m"}`; `none` removes one.
         policy: BTreeMap<String, String> = default,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// Deletes a plan that no tenant has. A built-in plan gets its original values back.
     struct DeletePlan {
         /// The plan.
         name: String,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// A plan.

@@ -43,6 +43,8 @@ objects! {
     struct DropTable {
         /// The topic. The operator names that of a tenant as `TENANT/NAME`.
         topic: String,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// Accepts that a table differs from its source, which ends the finding until it differs more.

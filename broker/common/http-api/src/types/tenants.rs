@@ -84,6 +84,8 @@ objects! {
         limits: BTreeMap<String, String> = default,
         /// All of its administrators, by their names within the tenant.
         administrators: Option<BTreeSet<String>>,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// Closes the connections of a tenant and refuses its logins. Its data stays.
@@ -105,6 +107,8 @@ objects! {
         tenant: String,
         /// Whether to erase its protected topics too. Otherwise they make the request fail.
         erase_protected: Option<bool>,
+        /// Only make the checks. No erasure is started, and its id is empty.
+        dry_run: Option<bool>,
     }
 
     /// A tenant.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use super::CopyOutcome;
 use crate::page::lists;
 use crate::shape::{choices, objects};
 
@@ -117,6 +118,8 @@ objects! {
         name: String,
         /// Only on this broker.
         broker: Option<i32>,
+        /// Only make the checks, and change nothing.
+        dry_run: Option<bool>,
     }
 
     /// The result of an offload.
@@ -327,8 +330,10 @@ objects! {
         time_ms: i64,
         /// The topics whose records it does not have, because they are not tiered or are `paused`.
         not_tiered: Vec<String>,
-        /// Those among them whose uploads are paused. It has their records that were uploaded before.
+        /// Those among them whose uploads are paused. It has their records that the object store has.
         paused: Vec<String> = default,
+        /// How many offsets of the `paused` topics it lacks.
+        outcome: CopyOutcome = default,
     }
 
     /// Restores into a scratch directory of the broker, and compares the result with the running

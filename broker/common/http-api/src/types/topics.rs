@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::CopyOutcome;
 use crate::page::lists;
 use crate::shape::objects;
 
@@ -195,6 +196,8 @@ objects! {
         missing: i64,
         /// The time whose state it has, in RFC 3339 format.
         as_of: String,
+        /// What it lacks. The topic exists even if it is incomplete.
+        outcome: CopyOutcome = default,
     }
 
     /// The result of a repair.
@@ -231,13 +234,30 @@ impl CloneTopic {
     }
 }
 
+impl StoredTopic {
+    /// What it lacks, also if an older broker has only counted the `missing` offsets.
+    pub fn outcome(&self) -> CopyOutcome {
+        let mut outcome = self.outcome.clone();
+        if outcome.gaps.is_empty() {
+            outcome.add_lost(&self.name, self.missing);
+        }
+        outcome
+    }
+
+    /// The whole report as one text, for a page. It is the error if the topic is incomplete.
+    pub fn summary(&self) -> Result<String, String> {
+        let outcome = self.outcome();
+        let gaps: String = outcome.gaps.iter().flat_map(|gap| [". ", &gap.detail]).collect();
+        match outcome.failure("topic") {
+            None => Ok(format!("{self}{gaps}")),
+            Some(failure) => Err(format!("{failure}, but it was created: {self}{gaps}")),
+        }
+    }
+}
+
 impl fmt::Display for StoredTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, partitions, offsets, missing, as_of } = self;
-        write!(f, "{name} has {partitions} partitions with {offsets} offsets, as of {as_of}")?;
-        match missing {
-            0 => Ok(()),
-            _ => write!(f, "; {missing} offsets are not in the object store"),
-        }
+        let Self { name, partitions, offsets, as_of, .. } = self;
+        write!(f, "{name} has {partitions} partitions with {offsets} offsets, as of {as_of}")
     }
 }

@@ -13,6 +13,7 @@ pub struct IncrementalAlterConfigsRequest {
     pub resources: Vec<AlterConfigsResource>,
     pub validate_only: bool,
     pub preview: i8,
+    pub preview_is_dry_run: bool,
 }
 
 impl IncrementalAlterConfigsRequest {
@@ -25,6 +26,7 @@ impl IncrementalAlterConfigsRequest {
             r.tagged_fields(|tag, r| {
                 match tag {
                     10001 if v >= 1 => s.preview = r.i8()?,
+                    10002 if v >= 1 => s.preview_is_dry_run = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -39,8 +41,9 @@ impl IncrementalAlterConfigsRequest {
         w.array(f, &s.resources, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.bool(s.validate_only);
         if f {
-            w.unsigned_varint(u32::from(v >= 1 && s.preview != 0));
+            w.unsigned_varint(u32::from(v >= 1 && s.preview != 0) + u32::from(v >= 1 && s.preview_is_dry_run));
             if v >= 1 && s.preview != 0 { w.tagged_field(10001, |w| { w.i8(s.preview); Ok(()) })?; }
+            if v >= 1 && s.preview_is_dry_run { w.tagged_field(10002, |w| { w.bool(s.preview_is_dry_run); Ok(()) })?; }
         }
         Ok(())
     }
@@ -53,6 +56,7 @@ impl IncrementalAlterConfigsRequest {
         s.resources = (0..g.count()).map(|_| AlterConfigsResource::sample(g, v)).collect();
         s.validate_only = g.bool();
         if v >= 1 { s.preview = g.i8(); }
+        if v >= 1 { s.preview_is_dry_run = g.bool(); }
         let _ = (g, v);
         s
     }

@@ -30,7 +30,7 @@ pub use locator::StoreLocator;
 pub use manifests::{MetadataManifests, manifest};
 pub use metrics::TierMetrics;
 pub use missing_store::{NO_STORE, lacks_store};
-pub use offload::{OffloadError, offload};
+pub use offload::{OffloadError, offload, offload_refusal};
 pub use open::{TierOpenError, directory_id, open};
 pub use recovery_point::{RecoveryPoint, RecoveryPointMeter};
 pub use untiered_retention::{UntieredRetention, retention_interval};

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_protocol::Uuid;
+use strandline_settings::TopicConfig;
 use strandline_tiering::Tier;
 use thiserror::Error;
 use tokio::time::Instant;
@@ -142,7 +143,12 @@ impl Goal {
 }
 
 fn forbidden(partition: &Partition) -> Option<&'static str> {
-    let config = partition.topic().config();
+    offload_refusal(&partition.topic().config())
+}
+
+/// Why a topic with this config cannot be offloaded.
+#[must_use]
+pub fn offload_refusal(config: &TopicConfig) -> Option<&'static str> {
     if !config.tiered {
         Some("the topic is not tiered; set remote.storage.enable=true")
     } else if config.tier_copy_disabled {

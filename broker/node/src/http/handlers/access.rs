@@ -60,17 +60,19 @@ pub(super) async fn set_user(cx: &Session, SetUser { name, password }: SetUser) 
 
 pub(super) async fn rotate_password(
     cx: &Session,
-    RotatePassword { name, password, overlap_ms }: RotatePassword,
+    RotatePassword { name, password, overlap_ms, dry_run }: RotatePassword,
 ) -> Result<RotatedPassword> {
     // Like Kafka's requests, this one needs a login despite `admin.anonymous`.
     cx.visitor.identity()?;
-    if password.0.is_empty() {
+    let is_dry_run = dry_run == Some(true);
+    if password.0.is_empty() && !is_dry_run {
         return Err(Code::Invalid.because("the password is empty"));
     }
     let user = login_name(&cx.process.settings, cx.visitor.caller(), &name);
     let user = user.map_err(|error| Code::Invalid.because(error))?;
     let (users, overlap) = (&cx.joined()?.access.users, Duration::from_millis(overlap_ms));
-    let rotated = users.rotate(cx.visitor.tenant(), &user, Secret::new(password.0), overlap).await;
+    let password = (!is_dry_run).then(|| Secret::new(password.0));
+    let rotated = users.rotate(cx.visitor.tenant(), &user, password, overlap).await;
     let overlap_end_ms = rotated.map_err(|error| match &error {
         RotationError::TooLong | RotationError::SamePassword => Code::Invalid.because(error),
         RotationError::UnknownUser => Code::NotFound.because(format!("there is no user `{name}`")),

@@ -41,7 +41,7 @@ pub(super) async fn create_restore_point(
     _: CreateRestorePoint,
 ) -> Result<CreatedRestorePoint> {
     let taken = Box::pin(cx.store()?.restore_points.take(Effort::Verified)).await;
-    let Taken { created_ms, mut not_tiered, mut paused, incomplete } =
+    let Taken { created_ms, mut not_tiered, mut paused, mut outcome, incomplete } =
         taken.map_err(|error| Code::Unavailable.because(error))?;
     if let Some((_, first)) = incomplete.first() {
         let example =
@@ -53,11 +53,13 @@ pub(super) async fn create_restore_point(
     }
     not_tiered.retain(|topic| cx.visitor.sees(topic));
     paused.retain(|topic| cx.visitor.sees(topic));
+    outcome.gaps.retain(|gap| gap.topic.as_ref().is_none_or(|topic| cx.visitor.sees(topic)));
     Ok(CreatedRestorePoint {
         time: point_date(created_ms).to_string(),
         time_ms: created_ms,
         not_tiered,
         paused,
+        outcome,
     })
 }
 

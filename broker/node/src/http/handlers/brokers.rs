@@ -4,7 +4,7 @@ use strandline_admin::departure::{self, Departing};
 use strandline_admin_api::types::{
     DrainBroker, Operation, OperationKind, RemoveBroker, ReplaceBroker, UndoDrain,
 };
-use strandline_admin_api::{Code, Result};
+use strandline_admin_api::{Code, Reporter, Result};
 use strandline_metadata::Metadata;
 
 use super::failed;
@@ -15,6 +15,10 @@ pub(super) async fn drain(cx: &Session, request: DrainBroker) -> Result<Operatio
     let node = request.broker;
     check_known(cx, node)?;
     let (client, observer) = (cx.kafka().await?, cx.kafka_as_broker().await?);
+    if request.dry_run == Some(true) {
+        departure::check_drain(&client, node, true).await.map_err(failed)?;
+        return Ok(Operation { kind: OperationKind::Drain, ..Operation::default() });
+    }
     let (names_topics, undoing) = (cx.sees_all_topics(), cx.kafka().await?);
     let work = |entry: &Entry| {
         let (reporter, metadata) = (entry.reporter.clone(), entry.metadata.clone());
@@ -33,21 +37,35 @@ pub(super) async fn drain(cx: &Session, request: DrainBroker) -> Result<Operatio
     cx.operate(Start::new(&request, OperationKind::Drain, format!("broker {node}")), work).await
 }
 
-pub(super) async fn undo_drain(cx: &Session, UndoDrain { broker }: UndoDrain) -> Result<()> {
-    check_known(cx, broker)?;
-    departure::set_drain(&cx.kafka().await?, broker, false).await.map_err(failed)
+pub(super) async fn undo_drain(cx: &Session, request: UndoDrain) -> Result<()> {
+    check_known(cx, request.broker)?;
+    let client = cx.kafka().await?;
+    match request.dry_run {
+        Some(true) => departure::check_drain(&client, request.broker, false).await,
+        _ => departure::set_drain(&client, request.broker, false).await,
+    }
+    .map_err(failed)
 }
 
-pub(super) async fn remove(cx: &Session, RemoveBroker { broker }: RemoveBroker) -> Result<()> {
+pub(super) async fn remove(cx: &Session, request: RemoveBroker) -> Result<()> {
     let (client, observer) = (cx.kafka().await?, cx.kafka_as_broker().await?);
-    departure::remove(&client, &observer, broker).await.map_err(failed)
+    let is_dry_run = request.dry_run == Some(true);
+    departure::remove(&client, &observer, request.broker, is_dry_run).await.map_err(failed)
 }
 
 pub(super) async fn replace(cx: &Session, request: ReplaceBroker) -> Result<Operation> {
-    let ReplaceBroker { broker: node, unclean } = request;
+    let ReplaceBroker { broker: node, unclean, dry_run } = request;
     let (client, observer) = (cx.kafka().await?, cx.kafka_as_broker().await?);
     if departure::replicas(&observer, node).await.map_err(failed)? == 0 {
         check_known(cx, node)?;
+    }
+    if dry_run == Some(true) {
+        let (client, observer, reporter) =
+            (&client, &observer, &Reporter::new(Operation::default()));
+        let names_topics = cx.sees_all_topics();
+        let departing = Departing { node, client, observer, reporter, names_topics };
+        departing.check_replace(unclean).await.map_err(failed)?;
+        return Ok(Operation { kind: OperationKind::Replace, ..Operation::default() });
     }
     let work = |entry: &Entry| {
         let (reporter, names_topics) = (entry.reporter.clone(), cx.sees_all_topics());

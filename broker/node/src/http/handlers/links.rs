@@ -171,8 +171,12 @@ pub(super) async fn compare(cx: &Session, request: CompareLink) -> Result<LinkCh
     Ok(LinkChanges { settings: links.changes(&definition).map_err(invalid)? })
 }
 
-pub(super) async fn delete(cx: &Session, DeleteLink { name, tenant }: DeleteLink) -> Result<()> {
-    having(cx, tenant.as_deref(), &name)?.delete(&name).await.map_err(failed)
+pub(super) async fn delete(cx: &Session, request: DeleteLink) -> Result<()> {
+    let links = having(cx, request.tenant.as_deref(), &request.name)?;
+    if request.dry_run == Some(true) {
+        return Ok(());
+    }
+    links.delete(&request.name).await.map_err(failed)
 }
 
 pub(super) async fn fail_back(cx: &Session, request: FailBack) -> Result<()> {

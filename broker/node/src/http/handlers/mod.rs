@@ -39,7 +39,7 @@ use futures::future::BoxFuture;
 use serde_json::Value;
 use strandline_admin::answer;
 use strandline_admin_api::{Code, Endpoint as _, Name, Problem, Result, types};
-use strandline_metadata::ProposeError;
+use strandline_metadata::{Command, ProposeError};
 use strandline_operations::{Entry, Work};
 
 use super::session::Session;
@@ -189,6 +189,14 @@ pub(super) fn continuation(serving: &Serving, entry: &Entry) -> Result<Work> {
 /// The problem of a failed Kafka request.
 pub(super) fn failed(error: impl Into<anyhow::Error>) -> Problem {
     answer::problem(&error.into())
+}
+
+/// Makes a change that has passed the checks of its handler, unless it is a dry run.
+async fn commit(cx: &Session, change: impl Into<Command>, dry_run: Option<bool>) -> Result<()> {
+    if dry_run == Some(true) {
+        return Ok(());
+    }
+    cx.metadata()?.propose(change).await.map(drop).map_err(|error| not_committed(&error))
 }
 
 /// The problem of a change that the metadata has not made.

@@ -22,13 +22,21 @@ pub(super) async fn offload(cx: &Session, request: OffloadTopic) -> Result<Offlo
     let topic = topology.topic_by_name(tenant, own_name);
     let topic =
         topic.ok_or_else(|| Code::NotFound.because(format!("there is no topic `{name}`")))?;
+    if request.dry_run == Some(true) {
+        return match tier::offload_refusal(&cx.process.settings.topic(&topic.configs)) {
+            Some(reason) => Err(Code::Conflict.because(reason)),
+            None => Ok(Offloaded::default()),
+        };
+    }
     match request.broker {
         Some(broker) if broker == cx.process.node_id => return locally(cx, topic.id).await,
         Some(broker) => return cx.on(broker).call(request).await,
         None => {}
     }
     let on = |broker| async move {
-        cx.on(broker).call(OffloadTopic { name: name.clone(), broker: Some(broker) }).await
+        cx.on(broker)
+            .call(OffloadTopic { name: name.clone(), broker: Some(broker), dry_run: None })
+            .await
     };
     let brokers = cx.live_brokers()?;
     let by_broker = try_join_all(brokers.iter().copied().map(on)).await?;

@@ -9,7 +9,7 @@ use strandline_metadata::records::PutPlan;
 use strandline_metadata::{Plan, Topology};
 use strandline_security::Tenant;
 
-use super::not_committed;
+use super::commit;
 use super::tenants::{NAME_RULE, current, names};
 use crate::http::session::Session;
 
@@ -26,7 +26,7 @@ pub(super) async fn get(cx: &Session, GetPlan { name }: GetPlan) -> Result<types
 }
 
 pub(super) async fn set(cx: &Session, request: SetPlan) -> Result<types::Plan> {
-    let SetPlan { name, based_on, limits, policy } = request;
+    let SetPlan { name, based_on, limits, policy, dry_run } = request;
     if !Tenant::is_valid(&name) {
         return Err(Code::Invalid.because(format!("invalid plan name: {NAME_RULE}")));
     }
@@ -56,11 +56,12 @@ pub(super) async fn set(cx: &Session, request: SetPlan) -> Result<types::Plan> {
         plan.limits.clear();
     }
     plan.version += 1;
-    cx.metadata()?.propose(plan.record()).await.map_err(|error| not_committed(&error))?;
+    commit(cx, plan.record(), dry_run).await?;
     Ok(describe(&topology, &names(cx.metadata()?, &topology), &plan))
 }
 
-pub(super) async fn delete(cx: &Session, DeletePlan { name }: DeletePlan) -> Result<()> {
+pub(super) async fn delete(cx: &Session, request: DeletePlan) -> Result<()> {
+    let DeletePlan { name, dry_run } = request;
     let topology = current(cx).await?;
     let plan = find(&topology, &name)?;
     let tenants = names(cx.metadata()?, &topology);
@@ -76,7 +77,7 @@ pub(super) async fn delete(cx: &Session, DeletePlan { name }: DeletePlan) -> Res
         return Err(Code::Conflict.because(conflict));
     }
     let removal = PutPlan { version: plan.version + 1, remove: true, ..plan.record() };
-    cx.metadata()?.propose(removal).await.map(drop).map_err(|error| not_committed(&error))
+    commit(cx, removal, dry_run).await
 }
 
 pub(super) fn find<'a>(topology: &'a Topology, name: &str) -> Result<&'a Plan> {

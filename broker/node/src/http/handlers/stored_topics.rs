@@ -114,5 +114,6 @@ fn made(cx: &Session, name: &str, made: Made) -> Result<StoredTopic> {
         offsets: made.offsets,
         missing: made.missing,
         as_of: strandline_backup::point_date(made.as_of_ms).to_string(),
+        outcome: made.outcome,
     })
 }

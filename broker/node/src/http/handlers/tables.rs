@@ -72,7 +72,7 @@ pub(super) async fn get(cx: &Session, request: GetTable) -> Result<TableDetails>
 
 pub(super) async fn drop(cx: &Session, request: DropTable) -> Result<()> {
     let (topic, _) = find(cx, &request.topic).await?;
-    cx.tables()?.drop_table(topic.id).await
+    cx.tables()?.drop_table(topic.id, request.dry_run == Some(true)).await
 }
 
 pub(super) async fn acknowledge(cx: &Session, request: AcknowledgeTable) -> Result<()> {

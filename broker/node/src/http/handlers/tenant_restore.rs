@@ -21,7 +21,7 @@ pub(super) async fn restore(cx: &Session, request: RestoreTenant) -> Result<Oper
         return Err(Code::Invalid.because("this is not the name of a tenant"));
     }
     let start = Start::new(&request, OperationKind::RestoreTenant, &request.tenant);
-    let start = if request.dry_run { start } else { start.continued(&request.tenant) };
+    let start = if request.dry_run { start.unrecorded() } else { start.continued(&request.tenant) };
     cx.operate(start, |entry| restoring(store, entry, request)).await
 }
 

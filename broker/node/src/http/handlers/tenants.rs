@@ -11,6 +11,7 @@ use strandline_admin_api::types::{
     ResumeTenant, SuspendTenant, TenantLimit,
 };
 use strandline_admin_api::{Code, Problem, Result, Secret};
+use strandline_metadata::records::PutTenant;
 use strandline_metadata::{
     Limit, Metadata, Plan, TenantEntry, TenantState, Topology, UnfinishedRestore,
 };
@@ -19,7 +20,7 @@ use strandline_security::{Namespace, Tenant};
 use strandline_settings::own_settings::TENANT_USERS;
 
 use super::plans::invalid;
-use super::{erasures, health, not_committed};
+use super::{commit, erasures, health};
 use crate::http::session::Session;
 use crate::tenant_endpoint::TenantEndpoint;
 
@@ -130,11 +131,11 @@ pub(super) async fn get(cx: &Session, GetTenant { tenant }: GetTenant) -> Result
 }
 
 pub(super) async fn alter(cx: &Session, request: AlterTenant) -> Result<()> {
-    let AlterTenant { tenant, plan, limits, administrators } = request;
+    let AlterTenant { tenant, plan, limits, administrators, dry_run } = request;
     let topology = current(cx).await?;
     let mut entry = living(cx, &topology, &tenant)?;
     change(&topology, &mut entry, (plan, &limits), administrators)?;
-    put(cx, entry).await
+    commit(cx, next_version(entry), dry_run).await
 }
 
 pub(super) async fn suspend(cx: &Session, SuspendTenant { tenant }: SuspendTenant) -> Result<()> {
@@ -156,7 +157,7 @@ pub(super) async fn resume(cx: &Session, ResumeTenant { tenant }: ResumeTenant) 
 
 pub(super) async fn delete(
     cx: &Session,
-    DeleteTenant { tenant, erase_protected }: DeleteTenant,
+    DeleteTenant { tenant, erase_protected, dry_run }: DeleteTenant,
 ) -> Result<types::Erasure> {
     cx.visitor.identity()?;
     let (topology, is_forced) = (current(cx).await?, erase_protected == Some(true));
@@ -167,6 +168,9 @@ pub(super) async fn delete(
         return Err(Code::Conflict.because(format!("{tenant} has protected topics: {}. To erase them too, add --erase-protected (`erase_protected` in the API)", protected.join(", "))));
     }
     let pins = Some(super::tenant_pins::find(cx, &tenant).await?);
+    if dry_run == Some(true) {
+        return Ok(types::Erasure { tenant: Some(tenant), pins, ..Default::default() });
+    }
     Ok(types::Erasure { pins, ..erasures::start(cx, &tenant, None, is_forced).await? })
 }
 
@@ -269,6 +273,9 @@ fn change(
 }
 
 async fn put(cx: &Session, entry: TenantEntry) -> Result<()> {
-    let record = TenantEntry { version: entry.version + 1, ..entry }.record();
-    cx.metadata()?.propose(record).await.map(drop).map_err(|error| not_committed(&error))
+    commit(cx, next_version(entry), None).await
+}
+
+fn next_version(entry: TenantEntry) -> PutTenant {
+    TenantEntry { version: entry.version + 1, ..entry }.record()
 }

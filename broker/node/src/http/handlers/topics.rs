@@ -149,7 +149,7 @@ pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> R
 pub(super) async fn preview(cx: &Session, request: PreviewDeletion) -> Result<DeletionPreview> {
     let (client, owner) = (cx.kafka().await?, [Owner::Topic(&request.name)]);
     let configs = Vec::from_iter(request.configs);
-    previews::preview(&client, &owner, request.change, &configs)
+    previews::preview(&client, &owner, request.change, &configs, request.dry_run == Some(true))
         .await
         .and_then(previews::Preview::allowed)
         .map_err(failed)

@@ -43,7 +43,10 @@ async fn set(
 }
 
 async fn remove(api: Api, Path(name): Path<String>) -> Page<&'static str> {
-    api.call(DeleteLink { name, tenant: None }).await.map(|()| "deleted\n").map_err(conflict)
+    api.call(DeleteLink { name, tenant: None, dry_run: None })
+        .await
+        .map(|()| "deleted\n")
+        .map_err(conflict)
 }
 
 async fn fail_back(

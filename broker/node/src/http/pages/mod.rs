@@ -159,7 +159,12 @@ struct CloneOf {
 
 async fn clone_topic(api: Api, Query(of): Query<CloneOf>) -> Page<String> {
     let made = api.call(CloneTopic::beside(&of.source, &of.name, of.at)).await.map_err(conflict)?;
-    Ok(format!("{}\n", StoredTopic { name: of.name, ..made }))
+    stored_topic(&StoredTopic { name: of.name, ..made })
+}
+
+fn stored_topic(made: &StoredTopic) -> Page<String> {
+    let summary = made.summary().map_err(|failure| Failure(StatusCode::CONFLICT, failure))?;
+    Ok(format!("{summary}\n"))
 }
 
 #[derive(Debug, Deserialize)]
@@ -169,5 +174,5 @@ struct Deleted {
 }
 
 async fn undelete_topic(api: Api, Query(Deleted { name, at }): Query<Deleted>) -> Page<String> {
-    Ok(format!("{}\n", api.call(UndeleteTopic { name, at_ms: at }).await.map_err(conflict)?))
+    stored_topic(&api.call(UndeleteTopic { name, at_ms: at }).await.map_err(conflict)?)
 }

@@ -4,6 +4,7 @@ use anyhow::Result;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};
+use crate::suites::model::reference::Topic;
 use crate::suites::model::world::{World, now, persist};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -18,13 +19,17 @@ pub(super) const OPERATION: Operation = Operation {
 const UPLOAD_WAIT_MS: i64 = 10_000;
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    // A cluster without a tiered topic has nothing to make a restore point of.
-    let tiered = world.reference().topics.values().filter(|topic| topic.is_tiered()).count();
-    let Some((name, _)) = world.pick_topic(random, |topic| tiered > 1 || !topic.is_tiered()) else {
+    let Some((name, _)) = world.pick_topic(random, |topic| is_dispensable(world, topic)) else {
         return Ok(Done::NotApplicable);
     };
     delete(world, &name)?;
     Ok(Done::Yes)
+}
+
+/// A cluster without a tiered topic has nothing to make a restore point of.
+pub(super) fn is_dispensable(world: &World, topic: &Topic) -> bool {
+    let tiered = world.reference().topics.values().filter(|topic| topic.is_tiered()).count();
+    tiered > 1 || !topic.is_tiered()
 }
 
 pub(super) fn delete(world: &mut World, name: &str) -> Result<()> {

@@ -22,6 +22,7 @@ mod delete;
 mod delete_records;
 mod delete_tenant;
 mod drill;
+mod dry_run;
 mod empty;
 mod erase;
 mod every_path;
@@ -135,6 +136,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     undelete::OF_TABLE,
     restore_tables::OPERATION,
     preview::OPERATION,
+    dry_run::OPERATION,
     load::OPERATION,
     http::WRITE,
     protect::OPERATION,

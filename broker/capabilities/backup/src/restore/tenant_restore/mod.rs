@@ -323,8 +323,7 @@ impl TenantRestoration<'_> {
                     Target::of_restored(point, topic, &self.topics.metadata.topology());
                 self.topics.pin_former_defaults(point, &mut target);
                 let name = label(topic);
-                let mut new =
-                    self.topics.write_clone(point, &logs, topic, &name, target, true).await?;
+                let mut new = self.topics.write_clone(point, &logs, topic, &name, target).await?;
                 new.inherit_table(point, topic);
                 if let missing @ 1.. = new.missing() {
                     let reason = format!("has {missing} offsets that are not in the object store");
