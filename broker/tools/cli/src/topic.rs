@@ -80,6 +80,11 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             // A verification already restores damaged records, so a dry run cannot start one.
             repair::check_not_inspecting(&target, &name)?;
             let (within, own) = target.within(&name).unzip();
+            if within.is_some() {
+                let what = format!("cannot repair {name}");
+                strandline_admin::rights::check_alter_cluster(&target.connect().await?, &what)
+                    .await?;
+            }
             let client = within.as_ref().unwrap_or(&target).connect().await?;
             let partitions = client.partitions(own.unwrap_or(&name)).await?;
             check_partition(&name, &partitions, partition)?;
