@@ -111,6 +111,13 @@ pub(crate) fn comparison(agreement: Result<Agreement, Disagreement>) -> BeatAnsw
     BeatAnswer { clocks, lacks_clocks, wrong_clocks: wrong.collect(), ..BeatAnswer::default() }
 }
 
+/// This broker's monotonic clock and wall clock at one moment.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ClockReading {
+    pub(crate) at: Duration,
+    pub(crate) wall_ms: i64,
+}
+
 /// The last comparison of all clocks, from the leader of the metadata.
 #[derive(Debug, Clone)]
 struct ClockReport {
@@ -160,11 +167,16 @@ impl DeletionClock {
         }
     }
 
-    /// The leader of the metadata has compared the clocks.
-    pub(crate) fn hear(&self, answer: &BeatAnswer) {
+    pub(crate) fn read(&self) -> ClockReading {
+        ClockReading { at: self.clock.monotonic(), wall_ms: self.clock.unix_millis() }
+    }
+
+    /// The leader of the metadata has compared the clocks. Its answer is about the reading that was
+    /// `sent` to it: this broker's clock may have jumped since.
+    pub(crate) fn hear(&self, answer: &BeatAnswer, sent: ClockReading) {
         *self.heard.lock() = Some(ClockReport {
-            at: self.clock.monotonic(),
-            wall_ms: self.clock.unix_millis(),
+            at: sent.at,
+            wall_ms: sent.wall_ms,
             clocks: answer.clocks,
             lacks_clocks: answer.lacks_clocks,
             wrong: answer
@@ -359,16 +371,16 @@ mod tests {
             wrong_clocks: vec![WrongClock { broker_id, ahead_ms }],
             ..BeatAnswer::default()
         };
-        clock.hear(&wrong(2, DAY));
+        clock.hear(&wrong(2, DAY), clock.read());
         assert_eq!(clock.now_ms(0, false), Ok(40 * DAY));
         assert_eq!(clock.wrong_clocks(), [(2, DAY)]);
-        clock.hear(&wrong(1, 30 * DAY));
+        clock.hear(&wrong(1, 30 * DAY), clock.read());
         assert_eq!(clock.now_ms(0, false), Err(ClockProblem::Differs(30 * DAY)));
         assert_eq!(clock.majority_ms(), Some(10 * DAY));
         // It is set right, which the leader has not heard yet.
         hands.advance(-30 * DAY, 10);
         assert_eq!(clock.majority_ms(), Some(10 * DAY + 10));
-        clock.hear(&BeatAnswer { clocks: AGREE, ..BeatAnswer::default() });
+        clock.hear(&BeatAnswer { clocks: AGREE, ..BeatAnswer::default() }, clock.read());
         assert_eq!(clock.now_ms(0, false), Ok(10 * DAY));
         hands.advance(DAY, 61_000);
         assert_eq!(
@@ -379,11 +391,21 @@ mod tests {
     }
 
     #[test]
+    fn an_answer_does_not_confirm_a_jump_after_its_heartbeat() {
+        let (hands, clock) = at(DAY, None);
+        let sent = clock.read();
+        hands.advance(30 * DAY, 0);
+        clock.hear(&BeatAnswer { clocks: AGREE, ..BeatAnswer::default() }, sent);
+        assert_eq!(clock.now_ms(0, false), Err(ClockProblem::Differs(30 * DAY)));
+        assert_eq!(clock.majority_ms(), Some(DAY));
+    }
+
+    #[test]
     fn late_heartbeats_are_not_reported_as_clocks_that_differ() {
         let (hands, clock) = at(DAY, None);
-        clock.hear(&comparison(Err(Disagreement::TooFewReports)));
+        clock.hear(&comparison(Err(Disagreement::TooFewReports)), clock.read());
         assert_eq!(clock.now_ms(0, false), Err(ClockProblem::TooFewBrokers));
-        clock.hear(&comparison(Err(Disagreement::Differ)));
+        clock.hear(&comparison(Err(Disagreement::Differ)), clock.read());
         assert_eq!(clock.now_ms(0, false), Err(ClockProblem::NoMajority));
         hands.advance(61_000, 61_000);
         assert_eq!(clock.now_ms(0, false), Err(ClockProblem::TooFewBrokers));

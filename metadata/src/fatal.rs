@@ -11,5 +11,5 @@ pub(crate) fn fatal(what: &str, error: &dyn Display) -> ! {
     tracing::error!(%error, "{what}: exiting");
     #[cfg(test)]
     eprintln!("{what}: {error}");
-    std::process::exit(EXIT_STATUS)
+    strandline_supervisor::host::exit(EXIT_STATUS)
 }

@@ -41,7 +41,7 @@ pub mod sabotage;
 mod snapshot;
 
 #[doc(hidden)]
-pub use raft::probe;
+pub use raft::{DurableLog, SimulatedLog, probe};
 #[doc(hidden)]
 pub mod simulated;
 

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Uuid;
+use strandline_supervisor::host::{RuntimeThread, spawn_blocking};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use self::catch_up::CaughtUp;
@@ -78,7 +78,7 @@ enum Group {
 struct RaftGroup {
     leadership: Leadership,
     stop: watch::Sender<Stop>,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    thread: Mutex<Option<RuntimeThread>>,
     log: LogGauge,
     log_erasures: LogErasures,
     snapshots: Arc<SnapshotStore>,
@@ -140,9 +140,18 @@ impl Metadata {
             (options.dir.clone(), options.node_id, options.incarnation);
         let chunk_bytes = chunk_bytes(options.snapshot_log_bytes);
         let (space, its_clock) = (options.available.clone(), Arc::clone(&clock));
-        let opened = tokio::task::spawn_blocking(move || {
+        let log = options.simulated_log.clone();
+        let opened = spawn_blocking(move || {
             let lock = DirectoryLock::take(&dir)?;
-            let storage = Storage::open(&dir, lock, chunk_bytes, space, incarnation, its_clock)?;
+            let storage = Storage::open(
+                &dir,
+                lock,
+                chunk_bytes,
+                space,
+                incarnation,
+                its_clock,
+                log.as_ref(),
+            )?;
             let incarnations = Incarnations::open(&dir, incarnation);
             let incarnations = incarnations.map_err(|source| MetadataError::Io { dir, source })?;
             Ok::<_, MetadataError>((storage, incarnations))
@@ -279,7 +288,7 @@ impl Metadata {
     /// Whether this broker may coordinate groups: its last heartbeat is recent enough that no other broker has taken over
     /// (I13).
     pub fn may_coordinate(&self) -> bool {
-        self.inner.shared.contact.is_recent()
+        self.inner.shared.contact.may_coordinate()
     }
 
     /// True while other brokers may have taken over and this one's image cannot show it, because
@@ -357,6 +366,11 @@ impl Metadata {
             last_index: last.get(id).copied(),
         };
         membership.membership().nodes().map(status).collect()
+    }
+
+    /// The voters, as far as this node knows: two sets while they change.
+    pub fn voters(&self) -> Vec<BTreeSet<u64>> {
+        self.raft().leadership.voters()
     }
 
     /// Where the members of the metadata group are, as far as this node knows.
@@ -453,6 +467,7 @@ impl Metadata {
         if topology.live_brokers().count() < 2 {
             return;
         }
+        self.inner.shared.contact.resign_until(Duration::MAX);
         let (broker_id, incarnation) = (self.inner.options.broker_id, self.incarnation());
         let fence = self.propose(FenceBroker { broker_id, incarnation, lost: Vec::new() });
         if !matches!(tokio::time::timeout(REQUEST_TIMEOUT, fence).await, Ok(Ok(_))) {
@@ -557,8 +572,7 @@ impl Metadata {
         let Some(thread) = self.raft().thread.lock().take() else {
             return;
         };
-        let joined = tokio::task::spawn_blocking(move || thread.join()).await;
-        if !matches!(joined, Ok(Ok(()))) {
+        if !thread.join().await {
             tracing::error!("the metadata thread did not exit cleanly");
         }
     }

@@ -10,6 +10,7 @@ use strandline_protocol::codec::Uuid;
 use strandline_transport::Link;
 use tokio::sync::watch;
 
+use crate::raft::SimulatedLog;
 use crate::snapshot::reserve::AvailableSpace;
 
 /// Typed options of [`Metadata::start`](crate::Metadata::start).
@@ -46,6 +47,9 @@ pub struct MetadataOptions {
     pub journal_writing: Arc<Stopwatch>,
     /// The other nodes; `None` for a node that stays alone.
     pub cluster: Option<ClusterOptions>,
+    /// Takes the place of the log's files in a simulation.
+    #[doc(hidden)]
+    pub simulated_log: Option<SimulatedLog>,
 }
 
 /// How a node takes part in a group of several.
@@ -127,6 +131,7 @@ impl MetadataOptions {
             journal_sequence: Arc::new(AtomicI64::new(-1)),
             journal_writing: Arc::default(),
             cluster: None,
+            simulated_log: None,
         }
     }
 }

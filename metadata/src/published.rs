@@ -26,6 +26,8 @@ pub(crate) struct Published {
     is_live: AtomicBool,
     /// The timestamp of the last new entry, and when that was applied.
     last_timestamp: Mutex<Option<(i64, Duration)>>,
+    /// Since when the image has its timestamp, also if that is of an entry from before the start.
+    timestamp_since: Mutex<Duration>,
 }
 
 impl Published {
@@ -39,6 +41,7 @@ impl Published {
             timestamp: AtomicI64::new(image.timestamp),
             topology_watch,
             applied: Notify::new(),
+            timestamp_since: Mutex::new(clock.monotonic()),
             clock,
             is_live: AtomicBool::new(false),
             last_timestamp: Mutex::new(None),
@@ -48,8 +51,12 @@ impl Published {
     /// Shows what the image holds after the entry `applied_index`.
     pub(crate) fn publish(&self, image: &mut Image, applied_index: u64) {
         let former = self.timestamp.swap(image.timestamp, Ordering::Relaxed);
-        if former != image.timestamp && self.is_live.load(Ordering::Relaxed) {
-            *self.last_timestamp.lock() = Some((image.timestamp, self.clock.monotonic()));
+        if former != image.timestamp {
+            let now = self.clock.monotonic();
+            *self.timestamp_since.lock() = now;
+            if self.is_live.load(Ordering::Relaxed) {
+                *self.last_timestamp.lock() = Some((image.timestamp, now));
+            }
         }
         let changed = std::mem::take(&mut image.topology_changed);
         if changed {
@@ -73,6 +80,11 @@ impl Published {
     /// The timestamp of the last new entry, and when that was applied by the monotonic clock.
     pub(crate) fn last_timestamp(&self) -> Option<(i64, Duration)> {
         *self.last_timestamp.lock()
+    }
+
+    /// When [`timestamp`](Self::timestamp) last changed, by the monotonic clock.
+    pub(crate) fn timestamp_since(&self) -> Duration {
+        *self.timestamp_since.lock()
     }
 
     /// Waits until the image has reached `index`.

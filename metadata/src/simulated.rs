@@ -87,7 +87,7 @@ impl SimulatedTime {
         self.compared.hear(broker_id, clock_ms, jump.is_some(), now);
         let agreement = self.compared.agree(&topology.brokers, now, Duration::from_secs(3));
         if let Some(broker) = self.brokers.get(&broker_id) {
-            broker.hear(&comparison(agreement));
+            broker.hear(&comparison(agreement), broker.read());
         }
     }
 

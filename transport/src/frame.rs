@@ -8,9 +8,11 @@
 //!
 //! Numbers are big endian.
 
+use std::fmt::Debug;
+
+use async_trait::async_trait;
 use bytes::{BufMut as _, Bytes, BytesMut};
 use tokio::io::AsyncReadExt as _;
-use tokio::sync::mpsc;
 
 use crate::error::LinkError;
 use crate::services::Service;
@@ -42,7 +44,7 @@ pub struct Sender(SenderKind);
 #[derive(Debug)]
 enum SenderKind {
     Quic(quinn::SendStream, bool),
-    Memory(Option<mpsc::Sender<MemoryFrame>>),
+    Memory(Box<dyn MemorySender>),
 }
 
 /// The receiving half.
@@ -52,7 +54,7 @@ pub struct Receiver(ReceiverKind);
 #[derive(Debug)]
 enum ReceiverKind {
     Quic(quinn::RecvStream),
-    Memory(mpsc::Receiver<MemoryFrame>),
+    Memory(Box<dyn MemoryReceiver>),
 }
 
 /// The same bytes, with each run of small pieces in one.
@@ -61,12 +63,21 @@ fn join_small(pieces: &[Bytes]) -> Vec<Bytes> {
     runs.map(|run| if let [piece] = run { piece.clone() } else { run.concat().into() }).collect()
 }
 
-/// What travels through an in-memory stream.
-#[derive(Debug)]
-pub(crate) enum MemoryFrame {
-    Data(Bytes),
-    /// The sender has finished.
-    End,
+/// What is behind a [`Sender`] in a network without sockets.
+#[async_trait]
+pub trait MemorySender: Debug + Send + Sync {
+    /// See [`Sender::send`].
+    async fn send(&mut self, frame: Bytes) -> Result<(), LinkError>;
+
+    /// See [`Sender::finish`].
+    fn finish(&mut self);
+}
+
+/// What is behind a [`Receiver`] in a network without sockets.
+#[async_trait]
+pub trait MemoryReceiver: Debug + Send + Sync {
+    /// See [`Receiver::receive`].
+    async fn receive(&mut self) -> Result<Option<Bytes>, LinkError>;
 }
 
 impl Sender {
@@ -74,8 +85,9 @@ impl Sender {
         Self(SenderKind::Quic(stream, false))
     }
 
-    pub(crate) fn memory(sender: mpsc::Sender<MemoryFrame>) -> Self {
-        Self(SenderKind::Memory(Some(sender)))
+    /// The sending half of a stream without a socket.
+    pub fn memory(sender: impl MemorySender + 'static) -> Self {
+        Self(SenderKind::Memory(Box::new(sender)))
     }
 
     /// Sends a frame. Waits while the peer does not read.
@@ -106,11 +118,7 @@ impl Sender {
                     1 => frame.swap_remove(0),
                     _ => Bytes::from(frame.concat()),
                 };
-                let sent = match sender {
-                    Some(sender) => sender.send(MemoryFrame::Data(frame)).await.is_ok(),
-                    None => false,
-                };
-                sent.then_some(()).ok_or_else(|| LinkError::Lost("the stream is closed".to_owned()))
+                sender.send(frame).await
             }
         }
     }
@@ -123,12 +131,7 @@ impl Sender {
                 // This fails only if the peer has already closed the stream.
                 let _ = stream.finish();
             }
-            SenderKind::Memory(sender) => {
-                if let Some(sender) = sender.take() {
-                    // If the channel is full, the peer sees an error instead of the end.
-                    let _ = sender.try_send(MemoryFrame::End);
-                }
-            }
+            SenderKind::Memory(sender) => sender.finish(),
         }
     }
 }
@@ -147,8 +150,9 @@ impl Receiver {
         Self(ReceiverKind::Quic(stream))
     }
 
-    pub(crate) fn memory(receiver: mpsc::Receiver<MemoryFrame>) -> Self {
-        Self(ReceiverKind::Memory(receiver))
+    /// The receiving half of a stream without a socket.
+    pub fn memory(receiver: impl MemoryReceiver + 'static) -> Self {
+        Self(ReceiverKind::Memory(Box::new(receiver)))
     }
 
     /// The next frame, `None` after the last one.
@@ -158,11 +162,7 @@ impl Receiver {
     pub async fn receive(&mut self) -> Result<Option<Bytes>, LinkError> {
         match &mut self.0 {
             ReceiverKind::Quic(stream) => receive(stream).await,
-            ReceiverKind::Memory(receiver) => match receiver.recv().await {
-                Some(MemoryFrame::Data(frame)) => Ok(Some(frame)),
-                Some(MemoryFrame::End) => Ok(None),
-                None => Err(LinkError::Lost("the connection was lost".to_owned())),
-            },
+            ReceiverKind::Memory(receiver) => receiver.receive().await,
         }
     }
 }

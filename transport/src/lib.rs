@@ -2,7 +2,8 @@
 //! partitions and no metadata.
 //!
 //! The entry point is the trait [`Link`]: a node opens a [`Stream`] of frames to a [`Service`] of
-//! another node. There are two implementations: [`QuicLink`], and [`MemoryNetwork`] for tests.
+//! another node. There are two implementations: [`QuicLink`], and [`MemoryNetwork`] for tests in
+//! real time. The simulation of clusters has a third.
 //! A service with one response to each request is declared, called and served as an [`Rpc`].
 //!
 //! Each [`Lane`] has its own connections and its own UDP socket: what a lane carries never waits
@@ -36,7 +37,7 @@ mod threads;
 pub use authority::{AUTHORITY_FILE, Authority, NODE_FILE};
 pub use certificates::Certificates;
 pub use error::LinkError;
-pub use frame::{FRAME_BYTES_MAX, Receiver, Sender, Stream};
+pub use frame::{FRAME_BYTES_MAX, MemoryReceiver, MemorySender, Receiver, Sender, Stream};
 pub use handshake::Identity;
 pub use link::{Incoming, Lane, LaneStatistics, Link, NodeId, Peer, ProcessEvent, call};
 pub use memory::{MemoryLink, MemoryNetwork};

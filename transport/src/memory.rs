@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -14,7 +15,7 @@ use strandline_supervisor::spawn_owned;
 use tokio::sync::{broadcast, mpsc};
 
 use crate::error::LinkError;
-use crate::frame::{MemoryFrame, Receiver, Sender, Stream};
+use crate::frame::{MemoryReceiver, MemorySender, Receiver, Sender, Stream};
 use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, Peer, ProcessEvent};
 use crate::services::{Service, Services};
 
@@ -41,10 +42,6 @@ struct State {
     misdirected: HashSet<(NodeId, NodeId)>,
     /// The largest frame that arrives at a node.
     frame_bytes_max: HashMap<NodeId, usize>,
-    /// Nodes behind a firewall that answers for them.
-    rejected: HashSet<NodeId>,
-    /// Raised to break all streams between two nodes.
-    broken: HashMap<(NodeId, NodeId), u64>,
     random: SmallRng,
     delay_min: Duration,
     delay_max: Duration,
@@ -74,8 +71,6 @@ impl MemoryNetwork {
             cut: HashSet::new(),
             misdirected: HashSet::new(),
             frame_bytes_max: HashMap::new(),
-            rejected: HashSet::new(),
-            broken: HashMap::new(),
             random: SmallRng::seed_from_u64(seed),
             delay_min: Duration::ZERO,
             delay_max,
@@ -99,11 +94,6 @@ impl MemoryNetwork {
         (state.delay_min, state.delay_max) = (delay / 2, delay);
     }
 
-    /// Nothing arrives from `from` at `to`.
-    pub fn cut_one_way(&self, from: NodeId, to: NodeId) {
-        self.state.lock().cut.insert((from, to));
-    }
-
     /// `from` cannot open streams to `to`, as if it had a wrong address. Streams that `to` opens
     /// still carry frames in both directions.
     pub fn misdirect(&self, from: NodeId, to: NodeId) {
@@ -122,28 +112,12 @@ impl MemoryNetwork {
         state.cut.extend(others.into_iter().flat_map(|other| [(node, other), (other, node)]));
     }
 
-    /// As [`isolate`](Self::isolate), by a firewall that rejects packets: it answers as if the
-    /// process had ended.
-    pub fn reject(&self, node: NodeId) {
-        self.isolate(node);
-        self.state.lock().rejected.insert(node);
-    }
-
     /// Heals all network partitions.
     pub fn heal(&self) {
         let mut state = self.state.lock();
         state.cut.clear();
         state.misdirected.clear();
         state.frame_bytes_max.clear();
-        state.rejected.clear();
-    }
-
-    /// Breaks all streams between two nodes; new ones can be opened.
-    pub fn break_streams(&self, a: NodeId, b: NodeId) {
-        let mut state = self.state.lock();
-        for pair in [(a, b), (b, a)] {
-            *state.broken.entry(pair).or_default() += 1;
-        }
     }
 
     /// Removes a node whose process has exited. The others notice immediately, unless they are cut
@@ -156,13 +130,6 @@ impl MemoryNetwork {
             let _ = state.processes.send(ProcessEvent::Suspected(node));
             let _ = state.processes.send(ProcessEvent::Ended(node));
         }
-    }
-
-    /// Simulates a proxy that closes the idle connections to a node whose process keeps running.
-    pub fn close_idle(&self, node: NodeId) {
-        let state = self.state.lock();
-        let _ = state.processes.send(ProcessEvent::Suspected(node));
-        let _ = state.processes.send(ProcessEvent::Alive(node));
     }
 
     fn delay(&self) -> Duration {
@@ -185,16 +152,11 @@ impl MemoryNetwork {
         matches!((frame, limit), (MemoryFrame::Data(bytes), Some(limit)) if bytes.len() > limit)
     }
 
-    fn breaks(&self, from: NodeId, to: NodeId) -> u64 {
-        self.state.lock().broken.get(&(from, to)).copied().unwrap_or(0)
-    }
-
     /// One direction of a stream.
     fn pipe(&self, from: NodeId, to: NodeId) -> (Sender, Receiver) {
         let (sender, mut sent) = mpsc::channel(FRAMES_MAX);
         let (deliver, receiver) = mpsc::channel(FRAMES_MAX);
         let network = self.clone();
-        let breaks = network.breaks(from, to);
         spawn_owned(async move {
             while let Some(frame) = sent.recv().await {
                 tokio::time::sleep(network.delay()).await;
@@ -203,13 +165,53 @@ impl MemoryNetwork {
                     return;
                 }
                 let is_end = matches!(frame, MemoryFrame::End);
-                let broken = network.breaks(from, to) != breaks;
-                if broken || deliver.send(frame).await.is_err() || is_end {
+                if deliver.send(frame).await.is_err() || is_end {
                     return;
                 }
             }
         });
-        (Sender::memory(sender), Receiver::memory(receiver))
+        (Sender::memory(PipeStart(Some(sender))), Receiver::memory(PipeEnd(receiver)))
+    }
+}
+
+/// What travels through a stream.
+#[derive(Debug)]
+enum MemoryFrame {
+    Data(Bytes),
+    /// The sender has finished.
+    End,
+}
+
+#[derive(Debug)]
+struct PipeStart(Option<mpsc::Sender<MemoryFrame>>);
+
+#[derive(Debug)]
+struct PipeEnd(mpsc::Receiver<MemoryFrame>);
+
+#[async_trait]
+impl MemorySender for PipeStart {
+    async fn send(&mut self, frame: Bytes) -> Result<(), LinkError> {
+        let closed = || LinkError::lost("the stream is closed");
+        let sender = self.0.as_ref().ok_or_else(closed)?;
+        sender.send(MemoryFrame::Data(frame)).await.map_err(|_| closed())
+    }
+
+    fn finish(&mut self) {
+        if let Some(sender) = self.0.take() {
+            // If the channel is full, the peer sees an error instead of the end.
+            let _ = sender.try_send(MemoryFrame::End);
+        }
+    }
+}
+
+#[async_trait]
+impl MemoryReceiver for PipeEnd {
+    async fn receive(&mut self) -> Result<Option<Bytes>, LinkError> {
+        match self.0.recv().await {
+            Some(MemoryFrame::Data(frame)) => Ok(Some(frame)),
+            Some(MemoryFrame::End) => Ok(None),
+            None => Err(LinkError::lost("the connection was lost")),
+        }
     }
 }
 
@@ -265,7 +267,7 @@ impl Link for MemoryLink {
     async fn is_gone(&self, node: NodeId) -> bool {
         let is_cut = self.network.is_cut(self.own.node, node);
         let state = self.network.state.lock();
-        state.rejected.contains(&node) || (!is_cut && !state.nodes.contains_key(&node))
+        !is_cut && !state.nodes.contains_key(&node)
     }
 
     fn process_events(&self) -> broadcast::Receiver<ProcessEvent> {

@@ -68,7 +68,7 @@ impl Metadata {
     async fn catch_up_with_leader(&self) -> bool {
         let time = self.inner.shared.contact.now();
         let mut caught_up = self.inner.caught_up.0.lock().await;
-        while *caught_up < time && self.may_coordinate() {
+        while *caught_up < time && self.inner.shared.contact.is_recent() {
             let now = self.inner.shared.contact.now();
             let request = Request::ReadRequest(ReadRequest::default());
             let answer: Option<ReadAnswer> = self.ask_leader(request).await;

@@ -195,8 +195,13 @@ impl ActiveController {
         }
         let member = Member { address: join.address.to_string(), directory_id: join.directory_id };
         let known = membership.membership().get_node(&node_id);
+        let is_committed =
+            membership.log_id().is_some_and(|at| at.index <= self.published.applied_index());
         let changed = match known {
-            Some(known) if *known == member => return answer(ACCEPTED, String::new()),
+            // A node that is admitted asks no more, but the next leader may drop an uncommitted entry.
+            Some(known) if *known == member => {
+                return answer(if is_committed { ACCEPTED } else { NOT_LEADER }, String::new());
+            }
             Some(known) if ![Uuid::ZERO, member.directory_id].contains(&known.directory_id) => {
                 tracing::warn!(node_id, "rejected a node that has lost its data directory");
                 let reason = format!(

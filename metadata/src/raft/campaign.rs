@@ -57,14 +57,15 @@ pub(super) struct Campaign {
 
 impl Campaign {
     /// Starts an election if a majority would vote for this node. A request of a leader, a vote
-    /// for another candidate, or the next campaign cancels it.
-    pub(super) fn start(self) -> impl Future<Output = ()> {
+    /// for another candidate, or the next campaign cancels it. Returns whether there was such a
+    /// majority, also if it came too late.
+    pub(super) fn start(self) -> impl Future<Output = bool> {
         self.contact.expect_leader();
         let began = self.contact.last_sign_of_leader();
         async move {
             let has_majority = self.ask_voters().await;
             if !has_majority || self.contact.last_sign_of_leader() > began {
-                return;
+                return has_majority;
             }
             self.contact.expect_leader();
             // openraft ignores the term of a candidate that lacks entries. The only node that can
@@ -72,6 +73,7 @@ impl Campaign {
             self.adopt(self.contact.candidate_term()).await;
             // An error means that the group has stopped.
             drop(self.raft.trigger().elect().await);
+            true
         }
     }
 

@@ -23,7 +23,6 @@ pub(crate) struct EntryTimestamps {
     clock: Arc<dyn Clock>,
     time: Arc<DeletionClock>,
     published: Arc<Published>,
-    started: Duration,
     last: Option<(i64, Duration)>,
     /// The next timestamp may be earlier than those in the log.
     resets: bool,
@@ -37,7 +36,7 @@ impl EntryTimestamps {
         published: Arc<Published>,
         reset: bool,
     ) -> Self {
-        Self { started: clock.monotonic(), clock, time, published, last: None, resets: reset }
+        Self { clock, time, published, last: None, resets: reset }
     }
 
     pub(crate) fn next(&mut self) -> EntryTimestamp {
@@ -77,9 +76,9 @@ impl EntryTimestamps {
                 reset,
             };
         }
-        let (stamp, at) = self.published.last_timestamp().unwrap_or((shown, self.started));
-        let passed = i64::try_from(now.saturating_sub(at).as_millis()).unwrap_or(i64::MAX);
-        EntryTimestamp { timestamp: stamp.saturating_add(passed).max(shown), reset: false }
+        let passed = now.saturating_sub(self.published.timestamp_since());
+        let passed = i64::try_from(passed.as_millis()).unwrap_or(i64::MAX);
+        EntryTimestamp { timestamp: shown.saturating_add(passed), reset: false }
     }
 
     /// The entry with this timestamp was committed.
@@ -193,6 +192,23 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_that_is_still_starting_adds_the_time_since_its_start_only_once() {
+        let clock = Arc::new(JumpingClock::default());
+        let mut image = Image { timestamp: 70_000, ..Image::default() };
+        for id in [1, 2, 3] {
+            image.topology.brokers.insert(id, Arc::new(crate::controller::broker(id)));
+        }
+        let published = Arc::new(Published::new(&mut image, 0, clock.clone()));
+        let mut stamps = new_timestamps(&clock, published.clone(), false);
+        clock.monotonic.store(40_000, Ordering::SeqCst);
+        for index in 1..=3 {
+            image.timestamp = stamps.next().timestamp;
+            assert_eq!(image.timestamp, 110_000);
+            published.publish(&mut image, index);
+        }
+    }
+
+    #[test]
     fn in_a_cluster_the_clock_of_the_leader_alone_sets_no_time() {
         let clock = Arc::new(JumpingClock::default());
         let mut image = Image { timestamp: 70_000, ..Image::default() };
@@ -211,7 +227,7 @@ mod tests {
         assert_eq!(stamps.next(), EntryTimestamp { timestamp: 70_005, reset: false });
         let wrong = WrongClock { broker_id: 1, ahead_ms: MONTH };
         let answer = BeatAnswer { clocks: 1, wrong_clocks: vec![wrong], ..BeatAnswer::default() };
-        time.hear(&answer);
+        time.hear(&answer, time.read());
         assert_eq!(stamps.next(), EntryTimestamp { timestamp: 80_000, reset: false });
         // A broker that was alone had timestamps from its wrong clock.
         image.timestamp = MONTH;

@@ -108,8 +108,7 @@ impl Heartbeats {
         }
     }
 
-    fn request(&self) -> BeatRequest {
-        let clock_ms = self.contact.wall_ms();
+    fn request(&self, clock_ms: i64) -> BeatRequest {
         BeatRequest {
             broker_id: self.queue.broker_id,
             incarnation: self.queue.incarnation,
@@ -132,7 +131,8 @@ impl Heartbeats {
     /// fenced. The Raft log is on the same disk, so that this node may learn neither which node
     /// leads nor that it is fenced.
     async fn request_takeover(&self) {
-        let beat = BeatRequest { hangs: true, ..self.request() };
+        self.contact.resign_until(self.contact.now());
+        let beat = BeatRequest { hangs: true, ..self.request(self.deletion_clock.read().wall_ms) };
         // If this node still leads.
         let own = self.controller.heartbeat(&beat);
         let membership = self.leadership.membership();
@@ -159,8 +159,8 @@ impl Heartbeats {
 
     /// Sends one heartbeat; false if the leader does not answer at all.
     async fn send_heartbeat(&self, leader: u64) -> bool {
-        let beat = self.request();
-        let sent = self.contact.now();
+        let reading = self.deletion_clock.read();
+        let (beat, sent) = (self.request(reading.wall_ms), reading.at);
         let answer = if leader == self.own {
             self.controller.heartbeat(&beat)
         } else {
@@ -189,7 +189,7 @@ impl Heartbeats {
         self.cluster_is_full.store(answer.full, Ordering::Relaxed);
         self.contact.set_withdrawn(answer.withdraws);
         if answer.accepted {
-            self.deletion_clock.hear(&answer);
+            self.deletion_clock.hear(&answer, reading);
         }
         true
     }

@@ -71,6 +71,8 @@ pub(crate) struct LeaderContact {
     leases: Option<LeaseTimes>,
     /// Send time of the last acknowledged heartbeat, in microseconds of the monotonic clock.
     last: AtomicU64,
+    /// Heartbeats that were sent before this time do not let this broker coordinate, in the same unit.
+    resigned_until: AtomicU64,
     /// As the leader: send time of the last AppendEntries request that each follower has acknowledged.
     acknowledged: Mutex<HashMap<u64, Duration>>,
     /// When the last AppendEntries request came, in microseconds of the monotonic clock.
@@ -109,6 +111,7 @@ impl LeaderContact {
             clock,
             leases,
             last: AtomicU64::new(0),
+            resigned_until: AtomicU64::new(0),
             acknowledged: Mutex::default(),
             heard_leader: AtomicU64::new(0),
             expected_leader: AtomicU64::new(0),
@@ -136,11 +139,6 @@ impl LeaderContact {
         self.clock.monotonic()
     }
 
-    /// This machine's clock, in milliseconds since 1970.
-    pub(crate) fn wall_ms(&self) -> i64 {
-        self.clock.unix_millis()
-    }
-
     /// The leader has acknowledged a heartbeat that was sent at `time`.
     pub(crate) fn record_heartbeat(&self, time: Duration) {
         // Zero stands for never.
@@ -148,15 +146,29 @@ impl LeaderContact {
         self.changed.notify_waiters();
     }
 
-    /// Time since the last acknowledged heartbeat was sent. A leader needs none: it counts from its last majority.
-    fn silence(&self) -> Duration {
+    /// When the last acknowledged heartbeat was sent, in microseconds. A leader needs none: it counts from its last majority.
+    fn last_contact(&self) -> u64 {
         let led = self.leadership.get().filter(|leadership| self.is_ready_leader(leadership));
         let led = led.map_or(0, |leadership| micros(self.last_majority(leadership)));
-        let last = self.last.load(Ordering::Relaxed).max(led);
+        self.last.load(Ordering::Relaxed).max(led)
+    }
+
+    fn silence(&self) -> Duration {
+        let last = self.last_contact();
         Duration::from_micros(micros(self.now()).saturating_sub(last))
     }
 
-    /// Whether the last heartbeat is still valid, so that this broker may coordinate groups.
+    /// Call this before asking to be fenced, because the leader then waits for no heartbeat to expire.
+    pub(crate) fn resign_until(&self, time: Duration) {
+        self.resigned_until.fetch_max(micros(time), Ordering::Relaxed);
+    }
+
+    /// Whether no other broker can have taken over this one's groups.
+    pub(crate) fn may_coordinate(&self) -> bool {
+        self.is_recent() && self.last_contact() >= self.resigned_until.load(Ordering::Relaxed)
+    }
+
+    /// Whether the last heartbeat is still valid.
     pub(crate) fn is_recent(&self) -> bool {
         self.leases.is_none_or(|leases| self.silence() <= leases.heartbeat())
     }

@@ -1,4 +1,4 @@
-//! openraft's log storage over raft-log.
+//! openraft's log storage over a [`Wal`].
 //!
 //! Contract: every write (vote, entries, truncation, purge) goes through one queue of raft-log's
 //! flush thread, so the order on disk is the order of the calls; `append` and `save_vote` are
@@ -6,7 +6,6 @@
 //! travels with the next flush and costs none of its own: at a restart it may lag, never lead.
 
 use std::fmt::Debug;
-use std::fs;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::path::Path;
@@ -15,21 +14,16 @@ use std::sync::{Arc, Weak};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use parking_lot::RwLock;
-use raft_log::RaftLog;
-use raft_log::api::raft_log_writer::RaftLogWriter;
-use raft_log::codeq::Span;
 use tokio::sync::oneshot;
 
 use super::convert;
 use super::types::{Entry, LogId, StorageError, TypeConfig, Vote};
-use super::wal::acknowledged_end::{AcknowledgedEnd, has_acknowledged};
-use super::wal::check::{self, CheckReport};
-use super::wal::flush_callback::{FlushCallback, Waiter};
-use super::wal::types::WalTypes;
+use super::wal::acknowledged_end::has_acknowledged;
+use super::wal::check::CheckReport;
+use super::wal::files::FileWal;
+use super::wal::flush_callback::Waiter;
+use super::wal::{Change, Wal, WalState};
 use crate::fatal::fatal;
-
-/// Entries kept in memory beside those of the open chunk.
-const CACHE_BYTES: usize = 4 << 20;
 
 /// Bytes of padding in one flush, which an entry may have to wait for.
 pub(super) const PADDING_BYTES: usize = 256 << 10;
@@ -43,8 +37,7 @@ pub fn has_log(dir: &Path) -> bool {
 /// The durable log. A clone is a handle to the same log.
 #[derive(Debug, Clone)]
 pub(crate) struct LogStore {
-    log: Arc<RwLock<RaftLog<WalTypes>>>,
-    acknowledged_end: Arc<AcknowledgedEnd>,
+    log: Arc<RwLock<dyn Wal>>,
     /// Other nodes may have more entries than this log, which may be an older copy.
     has_peers: bool,
 }
@@ -52,19 +45,18 @@ pub(crate) struct LogStore {
 /// Figures of a log, for as long as it is open.
 #[derive(Debug, Clone)]
 pub(crate) struct LogGauge {
-    log: Weak<RwLock<RaftLog<WalTypes>>>,
+    log: Weak<RwLock<dyn Wal>>,
 }
 
 impl LogGauge {
     /// Bytes of all chunk files.
     pub(crate) fn size_bytes(&self) -> u64 {
-        self.log.upgrade().map_or(0, |log| log.read().on_disk_size())
+        self.log.upgrade().map_or(0, |log| log.read().size_bytes())
     }
 
     /// Flushes done with `fdatasync` since the start.
     pub(crate) fn flushes(&self) -> u64 {
-        let log = self.log.upgrade();
-        log.map_or(0, |log| log.read().stat().flush_metrics.sync_batch_count)
+        self.log.upgrade().map_or(0, |log| log.read().flushes())
     }
 }
 
@@ -75,32 +67,12 @@ impl LogStore {
     /// # Errors
     /// `InvalidData` when the log is damaged or ends before what was acknowledged.
     pub(crate) fn open(dir: &Path, chunk_bytes: usize) -> io::Result<(Self, CheckReport)> {
-        fs::create_dir_all(dir)?;
-        let (acknowledged_end, existed) = AcknowledgedEnd::open(dir)?;
-        if !existed {
-            if !check::chunk_files(dir)?.is_empty() {
-                let name = dir.join(super::wal::acknowledged_end::FILE_NAME);
-                let message = format!(
-                    "`{}` is missing beside a metadata log: restore it, or the whole directory, \
-                     from a copy",
-                    name.display()
-                );
-                return Err(io::Error::new(io::ErrorKind::InvalidData, message));
-            }
-            acknowledged_end.persist(dir)?;
-        }
-        let report = check::check(dir, &acknowledged_end)?;
-        let mut config = raft_log::Config::new(dir.display());
-        config.wal.chunk_max_size = Some(chunk_bytes);
-        config.wal.read_buffer_size = Some(256 << 10);
-        config.wal.truncate_incomplete_record = Some(false);
-        config.wal.flush_batch_wait = Some(std::time::Duration::ZERO);
-        config.wal.flush_queue_max_bytes = Some(16 << 20);
-        config.log_cache_capacity = Some(CACHE_BYTES);
-        let log = RaftLog::open(Arc::new(config))?;
-        verify_contiguous(&log)?;
-        let (log, acknowledged_end) = (Arc::new(RwLock::new(log)), Arc::new(acknowledged_end));
-        Ok((Self { log, acknowledged_end, has_peers: false }, report))
+        let (log, report) = FileWal::open(dir, chunk_bytes)?;
+        Ok((Self::new(log), report))
+    }
+
+    pub(crate) fn new(log: impl Wal + 'static) -> Self {
+        Self { log: Arc::new(RwLock::new(log)), has_peers: false }
     }
 
     /// The log of a node that is not alone. It never continues as the leader that it was: it could lead with an older copy of
@@ -111,7 +83,7 @@ impl LogStore {
 
     /// Bytes of all chunk files.
     pub(crate) fn size_bytes(&self) -> u64 {
-        self.log.read().on_disk_size()
+        self.log.read().size_bytes()
     }
 
     /// Figures that do not keep the log open.
@@ -121,50 +93,37 @@ impl LogStore {
 
     /// Index of the last entry that was purged because a snapshot holds it.
     pub(crate) fn purged(&self) -> Option<u64> {
-        self.log.read().log_state().purged().map(|log_id| log_id.index)
+        self.log.read().state().purged.map(|log_id| log_id.index)
     }
 
     /// Index of the last entry, 0 without one.
     pub(super) fn last_index(&self) -> u64 {
-        self.log.read().log_state().last().map_or(0, |log_id| log_id.index)
+        self.log.read().state().last.map_or(0, |log_id| log_id.index)
     }
 
     /// The position at which the chunk starts that is being written.
     pub(super) fn open_chunk(&self) -> u64 {
-        self.log.read().stat().open_chunk.global_start
+        self.log.read().open_chunk()
     }
 
     /// Whether the directory still has the chunk that starts at `start`, or an earlier one.
     pub(super) fn has_chunk_file(&self, start: u64) -> io::Result<bool> {
-        let dir = self.log.read().config().wal.dir.clone();
-        Ok(check::chunk_files(dir.as_ref())?.first().is_some_and(|(first, _)| *first <= start))
+        self.log.read().has_chunk(start)
     }
 
     /// Writes [`PADDING_BYTES`] of checkpoints, which change nothing. raft-log removes only closed
     /// chunks, and closes only full ones.
     pub(super) async fn pad(&self) {
-        self.durably("failed to pad the metadata log", |log| {
-            let mut segment = log.save_user_data(None)?;
-            let end = segment.end().0 + PADDING_BYTES as u64;
-            while segment.end().0 < end {
-                segment = log.save_user_data(None)?;
-            }
-            Ok(segment)
-        })
-        .await;
+        let padding = Change::Padding(PADDING_BYTES as u64);
+        self.durably("failed to pad the metadata log", |log| log.write(padding)).await;
     }
 
     /// Writes what `write` says and waits until it is durable.
-    async fn durably(
-        &self,
-        what: &str,
-        write: impl FnOnce(&mut RaftLog<WalTypes>) -> io::Result<raft_log::Segment>,
-    ) {
+    async fn durably(&self, what: &str, write: impl FnOnce(&mut dyn Wal) -> io::Result<()>) {
         let (sender, receiver) = oneshot::channel();
         {
             let mut log = self.log.write();
-            let result = write(&mut log)
-                .and_then(|segment| self.flush(&mut log, segment, Waiter::Caller(sender)));
+            let result = write(&mut *log).and_then(|()| log.flush(Waiter::Caller(sender)));
             if let Err(error) = result {
                 fatal(what, &error);
             }
@@ -174,41 +133,6 @@ impl LogStore {
             fatal(what, &"the flush thread has exited");
         }
     }
-
-    fn flush(
-        &self,
-        log: &mut RaftLog<WalTypes>,
-        segment: raft_log::Segment,
-        waiter: Waiter,
-    ) -> io::Result<()> {
-        let end = segment.end().0;
-        let callback =
-            FlushCallback { end, acknowledged_end: self.acknowledged_end.clone(), waiter };
-        log.flush(true, Some(callback))
-    }
-}
-
-/// Every entry that the state speaks of is there.
-fn verify_contiguous(log: &RaftLog<WalTypes>) -> io::Result<()> {
-    let state = log.log_state();
-    let first = state.purged().map_or(0, |log_id| log_id.index + 1);
-    let end = state.last().map_or(0, |log_id| log_id.index + 1).max(first);
-    let mut expected = first;
-    for entry in log.read(first, end) {
-        let (log_id, _) = entry?;
-        if log_id.index != expected {
-            break;
-        }
-        expected += 1;
-    }
-    if expected == end {
-        return Ok(());
-    }
-    let message = format!(
-        "the metadata log lacks entry {expected} of {first}..{end}: a chunk file is missing; \
-         restore it from a copy"
-    );
-    Err(io::Error::new(io::ErrorKind::InvalidData, message))
 }
 
 /// Bytes of one AppendEntries: it has to arrive and to be durable within a heartbeat.
@@ -271,10 +195,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, StorageError> {
-        let log = self.log.read();
-        let state = log.log_state();
-        let purged = state.purged().copied().map(convert::log_id);
-        let last = state.last().copied().map(convert::log_id);
+        let WalState { purged, last, .. } = self.log.read().state();
+        let (purged, last) = (purged.map(convert::log_id), last.map(convert::log_id));
         Ok(LogState { last_purged_log_id: purged, last_log_id: last.max(purged) })
     }
 
@@ -283,20 +205,20 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        let vote = convert::wal_vote(vote);
+        let vote = Change::Vote(convert::wal_vote(vote));
         #[cfg(feature = "sabotage")]
         if crate::sabotage::is_on(crate::sabotage::Sabotage::VoteBeforeDurable) {
-            if let Err(error) = self.log.write().save_vote(vote) {
+            if let Err(error) = self.log.write().write(vote) {
                 fatal("failed to save the vote", &error);
             }
             return Ok(());
         }
-        self.durably("failed to save the vote", |log| log.save_vote(vote)).await;
+        self.durably("failed to save the vote", |log| log.write(vote)).await;
         Ok(())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        let vote = self.log.read().log_state().vote().copied().map(convert::vote);
+        let vote = self.log.read().state().vote.map(convert::vote);
         Ok(vote.map(|vote| Vote { committed: vote.committed && !self.has_peers, ..vote }))
     }
 
@@ -307,17 +229,17 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let committed = convert::wal_log_id(committed);
         let mut log = self.log.write();
         // While a snapshot is installed it runs ahead of the log; the log catches up by a purge.
-        if Some(&committed) > log.log_state().last() {
+        if Some(committed) > log.state().last {
             return Ok(());
         }
-        if let Err(error) = log.commit(committed) {
+        if let Err(error) = log.write(Change::Commit(committed)) {
             fatal("failed to save the committed position", &error);
         }
         Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        Ok(self.log.read().log_state().committed().copied().map(convert::log_id))
+        Ok(self.log.read().state().committed.map(convert::log_id))
     }
 
     async fn append<I>(
@@ -331,15 +253,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let mut log = self.log.write();
         // What a snapshot holds is not stored again.
-        let purged = log.log_state().purged().map(|log_id| log_id.index);
-        let entries: Vec<_> = entries
+        let purged = log.state().purged.map(|log_id| log_id.index);
+        let result = entries
             .into_iter()
             .map(convert::wal_entry)
             .filter(|(log_id, _)| Some(log_id.index) > purged)
-            .collect();
-        let result = log
-            .append(entries)
-            .and_then(|segment| self.flush(&mut log, segment, Waiter::Append(callback)));
+            .try_for_each(|(log_id, payload)| log.write(Change::Append(log_id, payload)))
+            .and_then(|()| log.flush(Waiter::Append(callback)));
         if let Err(error) = result {
             fatal("failed to append to the metadata log", &error);
         }
@@ -347,7 +267,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.durably("failed to truncate the metadata log", |log| log.truncate(log_id.index)).await;
+        let change = Change::Truncate(log_id.index);
+        self.durably("failed to truncate the metadata log", |log| log.write(change)).await;
         Ok(())
     }
 
@@ -356,12 +277,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.durably("failed to purge the metadata log", |log| {
             // A snapshot that was received replaces entries that were never committed, also those
             // after it.
-            let state = log.log_state();
-            let first = state.purged().map_or(0, |purged| purged.index + 1);
-            if state.last().is_some_and(|last| *last < log_id && last.index > log_id.index) {
-                log.truncate(first)?;
+            let state = log.state();
+            let first = state.purged.map_or(0, |purged| purged.index + 1);
+            if state.last.is_some_and(|last| last < log_id && last.index > log_id.index) {
+                log.write(Change::Truncate(first))?;
             }
-            log.purge(log_id)
+            log.write(Change::Purge(log_id))
         })
         .await;
         Ok(())

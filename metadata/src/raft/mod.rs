@@ -58,3 +58,4 @@ pub(crate) use messages::Request;
 pub(crate) use network::ask;
 pub use quorum_recovery::QuorumRecovery;
 pub use restored::{RestoredBy, RestoredMetadata, RestoredOffsets};
+pub use wal::memory::{DurableLog, SimulatedLog};

@@ -11,6 +11,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetwork, RaftNetworkFactory};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::{Lane, Link, LinkError, Service, call};
 
 use super::leader_contact::LeaderContact;
@@ -156,7 +157,7 @@ async fn send_snapshot(
     let failed = |error: std::io::Error| LinkError::Lost(format!("metadata snapshot: {error}"));
     // Open, it stays readable when a newer one replaces it.
     let path = snapshot.snapshot.path.clone();
-    let file = tokio::task::spawn_blocking(move || std::fs::File::open(path)).await;
+    let file = spawn_blocking(move || std::fs::File::open(path)).await;
     let file = Arc::new(file.map_err(|e| LinkError::Lost(e.to_string()))?.map_err(failed)?);
     let bytes = file.metadata().map_err(failed)?.len();
     let mut stream = link.open(target, Lane::Bulk, Service::Snapshots).await?;
@@ -167,7 +168,7 @@ async fn send_snapshot(
     while at < bytes {
         let file = Arc::clone(&file);
         let length = usize::try_from(bytes - at).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
-        let read = tokio::task::spawn_blocking(move || {
+        let read = spawn_blocking(move || {
             use std::os::unix::fs::FileExt as _;
             let mut chunk = BytesMut::zeroed(length);
             file.read_exact_at(&mut chunk, at).map(|()| chunk.freeze())

@@ -5,7 +5,6 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use futures::future::{FutureExt as _, OptionFuture};
@@ -13,6 +12,7 @@ use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_protocol::codec::Uuid;
+use strandline_supervisor::host::RuntimeThread;
 use strandline_supervisor::spawn_owned;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
@@ -37,6 +37,7 @@ use super::state_machine::StateMachine;
 use super::suspects::Suspects;
 use super::types::{Member, Raft};
 use super::vote_filter::VoteFilter;
+use super::wal::memory::SimulatedLog;
 use crate::controller::{Liveness, Reach};
 use crate::deletion_clock::DeletionClock;
 use crate::directory_lock::DirectoryLock;
@@ -96,7 +97,7 @@ pub(crate) struct Node {
     pub(crate) log: LogGauge,
     pub(crate) leadership: Leadership,
     pub(crate) log_erasures: LogErasures,
-    pub(crate) thread: JoinHandle<()>,
+    pub(crate) thread: RuntimeThread,
 }
 
 /// State that the Raft thread shares with [`Metadata`](crate::Metadata).
@@ -134,6 +135,7 @@ impl Storage {
         space: AvailableSpace,
         new_directory_id: Uuid,
         clock: Arc<dyn Clock>,
+        simulated_log: Option<&SimulatedLog>,
     ) -> Result<Self, MetadataError> {
         let failed = |source: io::Error| {
             let unsupported =
@@ -146,15 +148,10 @@ impl Storage {
         let directory_id = super::directory::open(dir, new_directory_id).map_err(failed)?;
         let (snapshots, image) =
             SnapshotStore::open(&dir.join("snapshots"), space).map_err(failed)?;
-        let (log, report) = LogStore::open(&dir.join("log"), chunk_bytes).map_err(failed)?;
-        if report.torn_bytes > 0 {
-            let bytes = report.torn_bytes;
-            tracing::warn!(
-                bytes,
-                end = report.end,
-                "truncated an incomplete write at the end of the metadata log"
-            );
-        }
+        let log = match simulated_log {
+            Some(log) => LogStore::new(log.open(chunk_bytes)),
+            None => open_log(dir, chunk_bytes).map_err(failed)?,
+        };
         let held = snapshots.current().and_then(|s| s.header.last_log_id).map(|at| at.index);
         if let Some(purged) = log.purged().filter(|purged| held.is_none_or(|held| held < *purged)) {
             return Err(MetadataError::SnapshotMissing {
@@ -168,6 +165,19 @@ impl Storage {
     }
 }
 
+fn open_log(dir: &Path, chunk_bytes: usize) -> io::Result<LogStore> {
+    let (log, report) = LogStore::open(&dir.join("log"), chunk_bytes)?;
+    if report.torn_bytes > 0 {
+        let bytes = report.torn_bytes;
+        tracing::warn!(
+            bytes,
+            end = report.end,
+            "truncated an incomplete write at the end of the metadata log"
+        );
+    }
+    Ok(log)
+}
+
 impl Node {
     /// Starts the thread and waits until the node is in its group and its image complete.
     pub(crate) async fn start(
@@ -178,10 +188,11 @@ impl Node {
     ) -> Result<Self, MetadataError> {
         let (stop, stopping) = watch::channel(Stop::No);
         let (ready, started) = oneshot::channel();
-        let log = storage.log.gauge();
-        let thread = thread::Builder::new()
-            .name("metadata".to_owned())
-            .spawn(move || run(storage, options, shared, proposals, stopping, ready))
+        let Storage { log, snapshots, machine, directory_id, lock } = storage;
+        let parts = Parts { log, snapshots, machine, directory_id, options, shared };
+        let log = parts.log.gauge();
+        // The lock outlives the tasks of the group, and with them the last that could write.
+        let thread = RuntimeThread::spawn("metadata", run(parts, proposals, stopping, ready), lock)
             .map_err(|error| bootstrap::failed(&error))?;
         match started.await.unwrap_or_else(|_| Err(bootstrap::failed(&"its thread exited"))) {
             Ok((leadership, log_erasures)) => {
@@ -189,47 +200,31 @@ impl Node {
             }
             Err(error) => {
                 // The directory stays locked until the thread has ended.
-                drop(tokio::task::spawn_blocking(move || thread.join()).await);
+                thread.join().await;
                 Err(error)
             }
         }
     }
 }
 
-fn run(
-    storage: Storage,
-    options: NodeOptions,
-    shared: SharedState,
+async fn run(
+    parts: Parts,
     proposals: mpsc::Receiver<Proposal>,
     mut stopping: watch::Receiver<Stop>,
     mut ready: oneshot::Sender<Result<(Leadership, LogErasures), MetadataError>>,
 ) {
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_time().build() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            drop(ready.send(Err(bootstrap::failed(&error))));
-            return;
-        }
+    let started = tokio::select! {
+        started = Box::pin(parts.start(proposals)) => started,
+        // The caller has stopped waiting for the start.
+        () = ready.closed() => return,
     };
-    let Storage { log, snapshots, machine, directory_id, lock } = storage;
-    runtime.block_on(async move {
-        let parts = Parts { log, snapshots, machine, directory_id, options, shared };
-        let started = tokio::select! {
-            started = Box::pin(parts.start(proposals)) => started,
-            // The caller has stopped waiting for the start.
-            () = ready.closed() => return,
-        };
-        match started {
-            Ok(running) => {
-                drop(ready.send(Ok((running.leadership.clone(), running.log_erasures.clone()))));
-                running.serve(&mut stopping).await;
-            }
-            Err(error) => drop(ready.send(Err(error))),
+    match started {
+        Ok(running) => {
+            drop(ready.send(Ok((running.leadership.clone(), running.log_erasures.clone()))));
+            running.serve(&mut stopping).await;
         }
-    });
-    // Tasks of the group end here, and with them the last that could write.
-    drop(runtime);
-    drop(lock);
+        Err(error) => drop(ready.send(Err(error))),
+    }
 }
 
 /// The parts of a node before it runs.
@@ -393,7 +388,6 @@ impl ClusterTasks {
             contact: Arc::clone(&shared.contact),
             lease: cluster.timers.election(self.own).1,
             snapshots: self.snapshots,
-            receiving: Arc::default(),
             last_error: Arc::default(),
         };
         service.start(link);
@@ -473,13 +467,14 @@ async fn join_or_initialize(
     }
     let membership = Leadership::new(raft, node_id).membership();
     let Some(known) = membership.membership().get_node(&node_id) else {
+        // It was removed, or its first start ended before it had the entry that admits it. Only the
+        // leader can tell which.
+        if cluster.is_some() {
+            return Ok(true);
+        }
         let found = membership.membership().nodes().next().map_or(0, |(id, _)| *id);
         raft.shutdown().await.map_err(|error| failed(&error))?;
-        // The certificate is this node's: a directory of its cluster without it was written after it was removed.
-        return Err(match cluster {
-            Some(_) => MetadataError::Removed { node: node_id },
-            None => MetadataError::ForeignNode { found, expected: node_id },
-        });
+        return Err(MetadataError::ForeignNode { found, expected: node_id });
     };
     if cluster.is_none() && membership.membership().voter_ids().any(|id| id != node_id) {
         raft.shutdown().await.map_err(|error| failed(&error))?;

@@ -54,7 +54,7 @@ impl QuorumRecovery {
         }
         let lock = DirectoryLock::take(dir)?;
         let space = AvailableSpace::default();
-        let mut storage = Storage::open(dir, lock, CHUNK_BYTES, space, Uuid::ZERO, clock)?;
+        let mut storage = Storage::open(dir, lock, CHUNK_BYTES, space, Uuid::ZERO, clock, None)?;
         let mut helper = StorageHelper::new(&mut storage.log, &mut storage.machine);
         let state = helper.get_membership().await.map_err(|error| failed(&error))?;
         let membership = state.effective().membership().clone();

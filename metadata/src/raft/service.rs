@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Service, Stream};
 use tokio::sync::mpsc;
@@ -38,8 +39,6 @@ pub(super) struct PeerService {
     /// How long this node refuses votes after it has heard the leader.
     pub(super) lease: Duration,
     pub(super) snapshots: Arc<SnapshotStore>,
-    /// One snapshot is received at a time.
-    pub(super) receiving: Arc<tokio::sync::Mutex<()>>,
     /// The last error that was logged.
     pub(super) last_error: Arc<Mutex<String>>,
 }
@@ -210,7 +209,7 @@ impl PeerService {
         if self.contact.is_withdrawn() {
             return Ok(());
         }
-        let _one = self.receiving.lock().await;
+        let _one = self.snapshots.replacing.lock().await;
         let broken = || LinkError::Frame("an incomplete snapshot".to_owned());
         let offer = stream.receiver.receive().await?.ok_or_else(broken)?;
         let offer: SnapshotOffer = decode(offer)?;
@@ -259,5 +258,5 @@ type RaftFatal = openraft::error::Fatal<u64>;
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
 ) -> std::io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(std::io::Error::other)?
+    spawn_blocking(work).await.map_err(std::io::Error::other)?
 }

@@ -6,9 +6,11 @@ use openraft::storage::RaftStateMachine;
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::panics;
+use strandline_supervisor::host::spawn_blocking;
 
 use super::convert;
 use super::pending_proposals::PendingProposals;
+use super::snapshot_trigger::snapshot_index;
 use super::types::{
     Entry, EntryBytes, LogId, Snapshot, SnapshotMeta, StorageError, StoredMembership, TypeConfig,
 };
@@ -35,6 +37,7 @@ pub(crate) struct StateMachine {
 #[derive(Debug)]
 pub(crate) struct SnapshotBuilder {
     capture: Option<Capture>,
+    published: Arc<Published>,
     snapshots: Arc<SnapshotStore>,
 }
 
@@ -122,10 +125,17 @@ pub(super) fn snapshot(stored: StoredSnapshot) -> Snapshot {
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
-        let capture = self.capture.take();
+        let _alone = self.snapshots.replacing.lock().await;
+        // The log may already be purged up to a newer snapshot that was installed since the capture.
+        let current = snapshot_index(&self.snapshots);
+        let is_outdated = |capture: &Capture| {
+            capture.last_log_id.is_some_and(|last| last.index < current)
+                && current <= self.published.applied_index()
+        };
+        let capture = self.capture.take().filter(|capture| !is_outdated(capture));
         let snapshots = self.snapshots.clone();
         // Encoding takes as long as the image is large: not on the thread that applies.
-        let saved = tokio::task::spawn_blocking(move || match capture {
+        let saved = spawn_blocking(move || match capture {
             Some(capture) => snapshots.save(&capture),
             None => snapshots
                 .current()
@@ -175,7 +185,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        SnapshotBuilder { capture: Some(self.capture()), snapshots: self.snapshots.clone() }
+        SnapshotBuilder {
+            capture: Some(self.capture()),
+            published: self.published(),
+            snapshots: self.snapshots.clone(),
+        }
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotFile>, StorageError> {
@@ -188,7 +202,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         snapshot: Box<SnapshotFile>,
     ) -> Result<(), StorageError> {
         let snapshots = self.snapshots.clone();
-        let installed = tokio::task::spawn_blocking(move || snapshots.install(&snapshot)).await;
+        let installed = spawn_blocking(move || snapshots.install(&snapshot)).await;
         let image = match installed {
             Ok(Ok(image)) => image,
             Ok(Err(error)) => {
@@ -210,5 +224,37 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
         Ok(self.snapshots.current().map(snapshot))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::CommittedLeaderId;
+    use strandline_protocol::clock::ManualClock;
+
+    use super::*;
+    use crate::AvailableSpace;
+
+    async fn machine(dir: &std::path::Path, entries: u64) -> StateMachine {
+        let (snapshots, image) = SnapshotStore::open(dir, AvailableSpace::default()).unwrap();
+        let mut machine = StateMachine::new(snapshots.into(), image, Arc::new(ManualClock::new(0)));
+        machine.image.topology.level = level::MAX;
+        let log_ids = (1..=entries).map(|index| LogId::new(CommittedLeaderId::new(1, 1), index));
+        let entries = log_ids.map(|log_id| Entry { log_id, payload: EntryPayload::Blank });
+        machine.apply(entries).await.unwrap();
+        machine
+    }
+
+    #[tokio::test]
+    async fn a_late_snapshot_does_not_replace_a_newer_one_from_the_leader() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut leader = machine(&dir.path().join("leader"), 9).await;
+        let newer = leader.get_snapshot_builder().await.build_snapshot().await.unwrap();
+        let mut follower = machine(&dir.path().join("follower"), 2).await;
+        let mut late = follower.get_snapshot_builder().await;
+        follower.install_snapshot(&newer.meta, newer.snapshot).await.unwrap();
+        assert_eq!(late.build_snapshot().await.unwrap().meta, newer.meta);
+        let reopened = machine(&dir.path().join("follower"), 0).await;
+        assert_eq!(reopened.last_applied, newer.meta.last_log_id);
     }
 }

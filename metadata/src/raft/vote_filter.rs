@@ -52,6 +52,10 @@ impl VoteFilter {
 
     /// Waits until the vote of `member`, whose log ends at `last`, counts. The caller has a time limit.
     pub(super) async fn wait_until_valid(&self, vote: &Vote, member: u64, last: u64) {
+        #[cfg(feature = "sabotage")]
+        if crate::sabotage::is_on(crate::sabotage::Sabotage::NoVoteFilter) {
+            return;
+        }
         let is_older = last < self.last_known_index(member);
         {
             let mut granted = self.granted.lock();

@@ -34,6 +34,9 @@ pub(crate) struct SnapshotStore {
     dir: PathBuf,
     current: Mutex<Option<StoredSnapshot>>,
     pub(crate) reserve: Reserve,
+    /// Held while a snapshot is built, and from when one is received until Raft has installed it.
+    /// Each replaces the current one.
+    pub(crate) replacing: tokio::sync::Mutex<()>,
 }
 
 impl SnapshotStore {
@@ -64,6 +67,7 @@ impl SnapshotStore {
             dir: dir.to_path_buf(),
             current: Mutex::new(None),
             reserve: Reserve::open(dir, space)?,
+            replacing: tokio::sync::Mutex::default(),
         };
         let Some(newest) = names.pop() else {
             return Ok((store, None));

@@ -16,6 +16,7 @@
 //! `tokio::spawn`; a task that is part of a request or a connection uses [`spawn_owned`].
 
 mod backoff;
+pub mod host;
 mod job;
 mod supervisor;
 

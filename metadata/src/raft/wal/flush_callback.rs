@@ -27,6 +27,12 @@ pub(crate) enum Waiter {
     Caller(oneshot::Sender<()>),
 }
 
+impl std::fmt::Debug for Waiter {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Waiter")
+    }
+}
+
 impl Callback for FlushCallback {
     fn send(self, result: Result<(), io::Error>) {
         panics::point("metadata log");
@@ -34,10 +40,17 @@ impl Callback for FlushCallback {
         if let Err(error) = result.and_then(|()| self.acknowledged_end.advance(self.end)) {
             fatal("failed to flush the metadata log", &error);
         }
-        match self.waiter {
-            Waiter::Append(callback) => callback.log_io_completed(Ok(())),
+        self.waiter.notify();
+    }
+}
+
+impl Waiter {
+    /// The flush is completed.
+    pub(crate) fn notify(self) {
+        match self {
+            Self::Append(callback) => callback.log_io_completed(Ok(())),
             // The caller was dropped with its runtime, so there is nobody to notify.
-            Waiter::Caller(sender) => drop(sender.send(())),
+            Self::Caller(sender) => drop(sender.send(())),
         }
     }
 }
