@@ -62,6 +62,7 @@ mod restore;
 mod rights;
 mod security;
 mod share;
+mod simulation;
 mod stall;
 mod stores;
 mod streams;
@@ -88,6 +89,7 @@ pub(crate) const SUITES: &[Suite] = &[
     macos::SUITE,
     unit::SUITE,
     unit::OTHER,
+    simulation::SUITE,
     oracle::SUITE,
     differential::SUITE,
     differential::BUCKET_SUITE,

@@ -1,0 +1,142 @@
+//! Goal: whatever happens to three to five nodes, the metadata loses nothing that it has
+//! acknowledged (I10 to I14), and continues wherever a majority can.
+//! Method: the product's metadata group under a random load and random faults, with the checks of
+//! `reference` and `progress`. Then all faults heal, and the group has to become whole again.
+
+mod broker;
+mod cluster;
+mod disk;
+mod load;
+mod progress;
+mod reference;
+mod scenarios;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_metadata::Metadata;
+use strandline_seeds::{first_seed, seed_count};
+
+use self::broker::Settings;
+use self::cluster::Cluster;
+use self::scenarios::{ADMISSION, BRIDGE, FIRST_START, OUTAGE, RESIGNATION, STEP_DOWNS};
+use crate::simulator::faults::Fault;
+use crate::simulator::process::now;
+use crate::simulator::random::{self, one_in};
+use crate::simulator::schedule::Schedule;
+use crate::simulator::seeds::History;
+use crate::simulator::trace::{self, fail, has_failed};
+
+const RANDOM: History = History { name: "metadata", run: random_history };
+
+pub(crate) const HISTORIES: &[History] =
+    &[RANDOM, RESIGNATION, FIRST_START, ADMISSION, OUTAGE, STEP_DOWNS, BRIDGE];
+
+/// How long faults are injected.
+const FAULTY_TIME: Duration = Duration::from_secs(180);
+
+/// The time in which a group without faults becomes whole.
+const HEALING_TIMEOUT: Duration = Duration::from_secs(30);
+
+fn random_history() {
+    let (mut cluster, schedule) = (Cluster::found(Settings::draw()), Schedule::draw());
+    if !one_in(4) {
+        cluster.await_health();
+    }
+    let mut end = now() + FAULTY_TIME;
+    while now() < end && !has_failed() {
+        if one_in(200) {
+            end += cluster.switch_off_for(random::millis(0..30 * 86_400_000));
+        }
+        let (faults, duration) = schedule.next(&cluster.nodes(), cluster.controller());
+        for fault in faults {
+            cluster.inject(fault, duration.min(end - now()));
+        }
+        cluster.run_for(schedule.pause().min(end - now()));
+    }
+    cluster.finish();
+}
+
+impl Cluster {
+    fn expect(&mut self, what: &str, timeout: Duration, is_done: impl Fn(&Self) -> bool) {
+        if !self.run_until(timeout, is_done) {
+            fail(format_args!("not within {timeout:?}: {what}{}", self.describe()));
+        }
+    }
+
+    /// No fault may be in force.
+    fn await_health(&mut self) {
+        let since = now();
+        self.expect("all brokers serve and write", HEALING_TIMEOUT, |cluster| {
+            let reference = cluster.load.reference.lock();
+            let has_written = |it: &Metadata| reference.last_write(Some(it.broker_id())) > since;
+            cluster.is_healthy() && cluster.running().all(|(_, metadata)| has_written(metadata))
+        });
+    }
+
+    /// When the faults have healed, all nodes have the same image, with all that was acknowledged.
+    fn finish(mut self) {
+        self.await_health();
+        self.simulator.inject(Fault::Idle, 2 * HEALING_TIMEOUT);
+        // Operations that were already scheduled begin meanwhile.
+        self.run_for(Duration::from_secs(1));
+        self.expect("all operations end, at the same index", HEALING_TIMEOUT, |cluster| {
+            let (reference, first) = (cluster.load.reference.lock(), cluster.running().next());
+            let index = first.map(|(_, metadata)| metadata.applied_index());
+            cluster
+                .running()
+                .all(|(_, it)| !reference.is_busy(it) && Some(it.applied_index()) == index)
+        });
+        if has_failed() {
+            return;
+        }
+        for (_, metadata) in self.running() {
+            let reference = self.load.reference.lock();
+            reference.check_read(metadata, &reference.expected(), "the end");
+            check_balance(metadata);
+        }
+        self.compare_snapshots();
+        trace::count("terms", self.running().map(|(_, it)| it.term()).max().unwrap_or(0));
+    }
+
+    /// Takes snapshots until all are of the same index: the controller may still write.
+    fn compare_snapshots(&mut self) {
+        let snapshots = Arc::new(Mutex::new(std::collections::BTreeMap::new()));
+        for (node, metadata) in self.running() {
+            let (metadata, snapshots) = (metadata.clone(), Arc::clone(&snapshots));
+            self.simulator.spawn(node, async move {
+                loop {
+                    let snapshot = metadata.snapshot().await.unwrap();
+                    snapshots.lock().insert(node, snapshot.clone());
+                    metadata.wait_until_newer(snapshot.0).await;
+                }
+            });
+        }
+        self.expect("all snapshots are equal", HEALING_TIMEOUT, |cluster| {
+            let snapshots = snapshots.lock();
+            let first = snapshots.values().next();
+            cluster.machines.keys().all(|node| first.is_some() && snapshots.get(node) == first)
+        });
+    }
+}
+
+/// Every broker coordinates its share of the groups again.
+fn check_balance(metadata: &Metadata) {
+    let topology = metadata.topology();
+    let owned = |id: &i32| topology.shards.iter().filter(|shard| shard.broker_id == *id).count();
+    let counts: Vec<usize> = topology.brokers.keys().map(owned).collect();
+    if counts.iter().any(|count| count.abs_diff(topology.shards.len() / counts.len()) > 1) {
+        fail(format_args!("the brokers have {counts:?} coordinator shards"));
+    }
+}
+
+#[test]
+fn the_metadata_survives_random_faults() {
+    RANDOM.check(first_seed(), seed_count(3, 20));
+}
+
+#[test]
+fn a_seed_repeats_its_history_exactly() {
+    RANDOM.check_repeats(first_seed(), seed_count(1, 5));
+}

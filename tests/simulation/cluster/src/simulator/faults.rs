@@ -1,0 +1,169 @@
+//! The faults that are in force, and what follows from them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_transport::NodeId;
+
+use super::process::now;
+use super::random;
+
+/// A link or a disk that is slower than this is not healthy.
+const HEALTHY_DELAY_MAX: Duration = Duration::from_millis(50);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fault {
+    /// The process is killed, and starts again when the fault ends.
+    Kill(NodeId),
+    /// The same, but nobody is told, and writes that are not durable may be lost.
+    PowerCut(NodeId),
+    /// The process is asked to stop.
+    Stop(NodeId),
+    /// A power cut, after which the node has an older copy of its disk.
+    OlderDisk(NodeId),
+    /// A power cut, after which the node has an empty disk.
+    LostDisk(NodeId),
+    /// The process does not run, as after SIGSTOP.
+    Pause(NodeId),
+    /// No packet of the first node arrives at the second.
+    Cut(NodeId, NodeId),
+    /// The first node cannot connect to the second, but answers on the connections of that one.
+    WrongAddress(NodeId, NodeId),
+    /// A firewall rejects all packets from and to the node, as if their receivers had exited.
+    Firewall(NodeId),
+    /// Packets between the two take up to this much longer.
+    Delay(NodeId, NodeId, Duration),
+    /// A write takes up to this long.
+    SlowDisk(NodeId, Duration),
+    /// No write completes.
+    HungDisk(NodeId),
+    FullDisk(NodeId),
+    /// The wall clock is ahead by this many milliseconds.
+    WrongClock(NodeId, i64),
+    /// There is no load.
+    Idle,
+}
+
+/// A clone is a handle to the same faults.
+#[derive(Debug, Clone)]
+pub(crate) struct Faults {
+    /// Each with its end.
+    active: Arc<Mutex<Vec<(Fault, Duration)>>>,
+    /// The longest times of a packet and of a write without a fault.
+    network_ms: u64,
+    disk_ms: u64,
+}
+
+impl Faults {
+    pub(super) fn draw() -> Self {
+        let (network_ms, disk_ms) = (random::pick(&[1, 1, 3, 20]), random::pick(&[1, 1, 4, 20]));
+        tracing::info!(network_ms, disk_ms, "the longest usual delays");
+        Self { active: Arc::default(), network_ms, disk_ms }
+    }
+
+    pub(super) fn add(&self, fault: Fault, duration: Duration) {
+        tracing::info!("fault for {duration:?}: {fault:?}");
+        self.active.lock().push((fault, now() + duration));
+    }
+
+    pub(super) fn heal_expired(&self) {
+        let now = now();
+        for (fault, _) in self.active.lock().extract_if(.., |(_, end)| *end <= now) {
+            tracing::info!("healed: {fault:?}");
+        }
+    }
+
+    pub(crate) fn any(&self, matches: impl Fn(Fault) -> bool) -> bool {
+        self.active.lock().iter().any(|(fault, _)| matches(*fault))
+    }
+
+    pub(crate) fn has(&self, fault: Fault) -> bool {
+        self.any(|active| active == fault)
+    }
+
+    pub(crate) fn is_powered_off(&self, node: NodeId) -> bool {
+        use Fault::{LostDisk, OlderDisk, PowerCut};
+        self.any(|fault| [PowerCut(node), OlderDisk(node), LostDisk(node)].contains(&fault))
+    }
+
+    pub(crate) fn may_start(&self, node: NodeId) -> bool {
+        !self.is_powered_off(node) && !self.has(Fault::Kill(node)) && !self.has(Fault::Stop(node))
+    }
+
+    pub(super) fn has_firewall(&self, a: NodeId, b: NodeId) -> bool {
+        a != b && self.any(|fault| fault == Fault::Firewall(a) || fault == Fault::Firewall(b))
+    }
+
+    pub(super) fn drops(&self, from: NodeId, to: NodeId) -> bool {
+        self.has(Fault::Cut(from, to)) || self.has_firewall(from, to)
+    }
+
+    pub(super) fn has_round_trip(&self, a: NodeId, b: NodeId) -> bool {
+        !self.drops(a, b) && !self.drops(b, a)
+    }
+
+    pub(crate) fn can_connect(&self, from: NodeId, to: NodeId) -> bool {
+        self.has_round_trip(from, to) && !self.has(Fault::WrongAddress(from, to))
+    }
+
+    pub(crate) fn has_healthy_link(&self, a: NodeId, b: NodeId) -> bool {
+        self.can_connect(a, b) && self.can_connect(b, a) && self.delay(a, b) <= HEALTHY_DELAY_MAX
+    }
+
+    pub(crate) fn has_healthy_disk(&self, node: NodeId) -> bool {
+        !self.has(Fault::FullDisk(node)) && self.disk_delay(node) <= HEALTHY_DELAY_MAX
+    }
+
+    fn longest(&self, time: impl Fn(Fault, Duration) -> Option<Duration>) -> Duration {
+        let active = self.active.lock();
+        active.iter().filter_map(|(fault, end)| time(*fault, *end)).max().unwrap_or_default()
+    }
+
+    fn delay(&self, a: NodeId, b: NodeId) -> Duration {
+        self.longest(|fault, _| match fault {
+            Fault::Delay(x, y, delay) if [(x, y), (y, x)].contains(&(a, b)) => Some(delay),
+            _ => None,
+        })
+    }
+
+    fn disk_delay(&self, node: NodeId) -> Duration {
+        self.longest(|fault, _| match fault {
+            Fault::SlowDisk(slow, delay) if slow == node => Some(delay),
+            Fault::HungDisk(hung) if hung == node => Some(Duration::MAX),
+            _ => None,
+        })
+    }
+
+    /// Draws the time of a packet.
+    pub(super) fn packet_time(&self, from: NodeId, to: NodeId) -> Duration {
+        match from == to {
+            true => Duration::ZERO,
+            false => random::millis(1..=self.network_ms) + about(self.delay(from, to)),
+        }
+    }
+
+    /// Draws the time of a write.
+    pub(super) fn disk_time(&self, node: NodeId) -> Duration {
+        let delay = self.longest(|fault, end| match fault {
+            Fault::SlowDisk(slow, delay) if slow == node => Some(about(delay)),
+            Fault::HungDisk(hung) if hung == node => Some(end.saturating_sub(now())),
+            _ => None,
+        });
+        random::millis(1..=self.disk_ms) + delay
+    }
+
+    pub(crate) fn clock_error_ms(&self, node: NodeId) -> i64 {
+        let error = |(fault, _): &(Fault, _)| match *fault {
+            Fault::WrongClock(wrong, ms) if wrong == node => Some(ms),
+            _ => None,
+        };
+        self.active.lock().iter().rev().find_map(error).unwrap_or(0)
+    }
+}
+
+/// Between half of `time` and all of it.
+fn about(time: Duration) -> Duration {
+    let ms = u64::try_from(time.as_millis()).unwrap();
+    if ms == 0 { time } else { random::millis(ms / 2..=ms) }
+}

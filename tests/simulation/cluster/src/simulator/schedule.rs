@@ -1,0 +1,108 @@
+//! Draws the faults of a history. Each seed uses only some kinds, so that rare pairs meet often.
+
+use std::time::Duration;
+
+use strandline_transport::NodeId;
+
+use super::faults::Fault;
+use super::random::{self, millis, one_in, pick};
+
+/// Draws faults that begin together, for a victim and the other nodes.
+type Kind = fn(NodeId, &[NodeId]) -> Vec<Fault>;
+
+const KINDS: &[Kind] = &[
+    |node, _| vec![Fault::Kill(node)],
+    |node, _| vec![Fault::PowerCut(node)],
+    |node, others| some_of(others).into_iter().chain([node]).map(Fault::PowerCut).collect(),
+    |node, _| vec![Fault::Stop(node)],
+    |node, _| vec![Fault::OlderDisk(node)],
+    |node, _| vec![Fault::LostDisk(node)],
+    |node, _| vec![Fault::Pause(node)],
+    |node, others| cut(&[node], others),
+    |node, others| cut(&[node], &[pick(others)]),
+    |node, others| cut(&[node], &some_of(others)),
+    |node, others| {
+        let (mut with, without): (Vec<_>, Vec<_>) = others.iter().partition(|_| one_in(3));
+        with.push(node);
+        cut(&with, &without)
+    },
+    |node, others| {
+        let nodes = [&[node], others].concat();
+        let pairs = nodes.iter().flat_map(|a| nodes.iter().map(move |b| (*a, *b)));
+        pairs.filter(|(a, b)| a < b && one_in(2)).flat_map(|(a, b)| cut(&[a], &[b])).collect()
+    },
+    |node, others| one_way(node, others, Fault::Cut),
+    |node, others| one_way(node, others, Fault::WrongAddress),
+    |node, _| vec![Fault::Firewall(node)],
+    |node, others| {
+        let delay = Duration::from_millis(pick(&[40, 200, 600, 1_500]));
+        some_of(others).into_iter().map(|other| Fault::Delay(node, other, delay)).collect()
+    },
+    |node, _| vec![Fault::SlowDisk(node, Duration::from_millis(pick(&[40, 300, 2_000])))],
+    |node, _| vec![Fault::HungDisk(node)],
+    |node, _| vec![Fault::FullDisk(node)],
+    |node, _| {
+        let ms = pick(&[60_000, 3_600_000, 400 * 86_400_000]);
+        vec![Fault::WrongClock(node, random::range(-ms..=ms))]
+    },
+    |_, _| vec![Fault::Idle],
+];
+
+const CALM: Duration = Duration::from_secs(25);
+
+/// At least one of them.
+fn some_of(nodes: &[NodeId]) -> Vec<NodeId> {
+    let certain = pick(nodes);
+    nodes.iter().copied().filter(|node| *node == certain || one_in(2)).collect()
+}
+
+fn cut(these: &[NodeId], those: &[NodeId]) -> Vec<Fault> {
+    let pairs = these.iter().flat_map(|a| those.iter().map(|b| (*a, *b)));
+    pairs.flat_map(|(a, b)| [Fault::Cut(a, b), Fault::Cut(b, a)]).collect()
+}
+
+fn one_way(node: NodeId, others: &[NodeId], fault: fn(NodeId, NodeId) -> Fault) -> Vec<Fault> {
+    let is_outgoing = one_in(2);
+    let directed = |other| if is_outgoing { fault(node, other) } else { fault(other, node) };
+    some_of(others).into_iter().map(directed).collect()
+}
+
+pub(crate) struct Schedule {
+    kinds: Vec<Kind>,
+    pause_ms_max: u64,
+    duration_ms_max: u64,
+}
+
+impl Schedule {
+    pub(crate) fn draw() -> Self {
+        let (certain, rarity) = (pick(KINDS), pick(&[1, 2, 4, 6]));
+        let kinds = KINDS.iter().copied().filter(|_| one_in(rarity)).chain([certain]).collect();
+        Self {
+            kinds,
+            duration_ms_max: pick(&[10_000, 60_000, 120_000]),
+            pause_ms_max: pick(&[2_000, 4_000, 8_000]),
+        }
+    }
+
+    /// The time until the next faults. Some begin while the nodes still react to the last ones, and
+    /// some leave the time to show that the nodes are stuck.
+    pub(crate) fn pause(&self) -> Duration {
+        match random::range(0..12) {
+            0..3 => millis(0..300),
+            3 => CALM,
+            _ => millis(0..self.pause_ms_max),
+        }
+    }
+
+    /// The next faults and how long they last. They hit `leader` more often than other nodes.
+    pub(crate) fn next(&self, nodes: &[NodeId], leader: Option<NodeId>) -> (Vec<Fault>, Duration) {
+        let victim = leader.filter(|_| one_in(3)).unwrap_or_else(|| pick(nodes));
+        let others: Vec<_> = nodes.iter().copied().filter(|node| *node != victim).collect();
+        let faults = pick(&self.kinds)(victim, &others);
+        let longest_ms = match faults[..] {
+            [Fault::Idle] => 200_000,
+            _ => pick(&[300, 3_000, 10_000, self.duration_ms_max]),
+        };
+        (faults, millis(1..longest_ms))
+    }
+}

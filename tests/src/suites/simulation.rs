@@ -1,0 +1,34 @@
+//! `simulation`: the histories of `tests/simulation/cluster`, from the seed of the run on.
+
+use anyhow::Result;
+use strandline_harness::workspace::cargo;
+
+use crate::shared::cargo_test;
+use crate::suite::{Class, Run, Suite, When};
+
+pub(crate) const SUITE: Suite = Suite {
+    name: "simulation",
+    about: "the metadata group under random faults, in virtual time",
+    when: When::Always,
+    class: Class::Cpu,
+    budget_seconds: 120,
+    needs: &[],
+    inputs: &[],
+    run,
+};
+
+fn run(run: &mut Run) -> Result<()> {
+    let tests = [
+        ("the_metadata_survives_random_faults", run.amount(70_u32, 2_000)),
+        ("a_seed_repeats_its_history_exactly", run.amount(5, 200)),
+    ];
+    for (test, seeds) in tests {
+        let finished = cargo()
+            .args(["test", "--profile", "ci", "--workspace", "--test", "simulation", test])
+            .env("STRANDLINE_TEST_SEED", run.seed().to_string())
+            .env("STRANDLINE_SEEDS", seeds.to_string())
+            .finish()?;
+        cargo_test::record(run, finished);
+    }
+    Ok(())
+}
