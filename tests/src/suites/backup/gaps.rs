@@ -1,6 +1,7 @@
 //! A copy that lacks records of its point says so, and exits with status 1.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use strandline_harness::http::{get_ok, metric_sum};
 
 use super::eventually;
 use super::node::Node;
@@ -16,6 +17,16 @@ fn lose(site: &Site) -> Result<()> {
     let found = site.find(LOST)?;
     ensure!(!found.is_empty(), "no object has the records");
     Ok(found.iter().try_for_each(|(path, _)| std::fs::remove_file(path))?)
+}
+
+fn take_store_away(site: &Site) -> Result<()> {
+    std::fs::rename(&site.store, site.dir.join("away"))?;
+    Ok(std::fs::write(&site.store, "")?)
+}
+
+fn bring_store_back(site: &Site) -> Result<()> {
+    std::fs::remove_file(&site.store)?;
+    Ok(std::fs::rename(site.dir.join("away"), &site.store)?)
 }
 
 /// Starts a broker that makes no further restore point by itself.
@@ -48,16 +59,58 @@ pub(super) fn undelete(site: &mut Site) -> Result<()> {
     orders.write(&node, LOST)?;
     node.snapshot()?;
     // While the store is unavailable, the deletion cannot upload the records as a segment.
-    let away = site.dir.join("away");
-    std::fs::rename(&site.store, &away)?;
-    std::fs::write(&site.store, "")?;
+    take_store_away(site)?;
     node.client("topic delete orders")?.output()?;
-    std::fs::remove_file(&site.store)?;
-    std::fs::rename(&away, &site.store)?;
+    bring_store_back(site)?;
     lose(site)?;
     eventually(|| node.admin("restore-point list")?.output())?;
     expect_failure(&node.admin("topic undelete orders")?.finish()?, MISSING)?;
     orders.expect(&node, &kept)
+}
+
+/// A deletion repeats an upload that fails at once, so a short outage leaves no gap.
+pub(super) fn short_outage(site: &mut Site) -> Result<()> {
+    site.set("tier.tail.interval", "3600000");
+    let node = start(site)?;
+    let orders = Topic::create(&node, "orders", &[])?;
+    node.snapshot()?;
+    let written = orders.write(&node, "only on the disk")?;
+    let failures = || -> Result<f64> {
+        let metrics = get_ok(&node.admin_address, "/metrics")?;
+        Ok(metric_sum(&metrics, "strandline_tier_request_errors_total", &[]))
+    };
+    let before = failures()?;
+    take_store_away(site)?;
+    let deletion = node.client("topic delete orders")?;
+    let deletion = std::thread::spawn(|| deletion.output());
+    eventually(|| {
+        ensure!(failures()? > before, "no request to the store has failed");
+        Ok(())
+    })?;
+    bring_store_back(site)?;
+    deletion.join().map_err(|_| anyhow!("the deletion panicked"))??;
+    node.admin("topic undelete orders")?.output()?;
+    orders.expect(&node, &written)
+}
+
+/// A paused topic that a default of the lost brokers tiered is uploaded again when it is resumed.
+pub(super) fn resumed(site: &mut Site) -> Result<()> {
+    site.set("tier.default.enable", "true");
+    let node = start(site)?;
+    let orders = Topic::create(&node, "orders", &[])?;
+    orders.write(&node, "before the pause")?;
+    node.snapshot()?;
+    node.client("topic alter orders --set remote.log.copy.disable=true")?.output()?;
+    node.snapshot()?;
+    node.destroy()?;
+    site.set("tier.default.enable", "false");
+    let node = site.start_restored(None)?;
+    let resume = "topic alter orders --set remote.log.copy.disable=false";
+    eventually(|| node.client(resume)?.output())?;
+    let written = orders.write(&node, "after the pause")?;
+    node.snapshot()?;
+    node.destroy()?;
+    orders.expect(&site.start_restored(None)?, &written)
 }
 
 /// The records that were uploaded before a pause are promised, unlike the later ones.

@@ -68,6 +68,8 @@ const CHECKS: &[(&str, Check)] = &[
     ("a pause keeps what was uploaded", promises::paused_uploads),
     ("gaps: a clone and a restore report a lost segment", gaps::clone),
     ("gaps: an undelete reports lost tails", gaps::undelete),
+    ("gaps: a deletion outlasts a short outage of the store", gaps::short_outage),
+    ("gaps: a paused topic stays tiered in a restored cluster", gaps::resumed),
     ("gaps: a restore reports lost tails of a paused topic", gaps::paused),
     ("gaps: a copy of an earlier point than was asked for fails", gaps::damaged_point),
     ("a topic that is older than the bucket is reported", promises::older_topic),

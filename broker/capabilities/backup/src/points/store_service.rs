@@ -11,7 +11,7 @@ use strandline_metadata::Metadata;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_supervisor::{Phase, Supervisor};
+use strandline_supervisor::{Backoff, Phase, Supervisor};
 use strandline_tiering::{Tier, TierError};
 use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 
@@ -28,6 +28,9 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum time that the deletion of a topic waits for the upload of its newest records.
 const DELETION_DELAY_MAX: Duration = Duration::from_secs(10);
+
+/// The pause after the first upload that fails meanwhile.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// How much of that time is for their segments.
 const SEGMENTS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -87,8 +90,16 @@ impl StoreService {
     /// recovers everything. A deletion must not depend on the store, so this waits at most for
     /// `timeout`.
     pub(crate) async fn store_before_deletion(&self, deleted_topics: Vec<Uuid>, timeout: Duration) {
+        let timeout = timeout.min(DELETION_DELAY_MAX);
+        // A store that refuses connections fails at once, and may be back within the timeout.
+        let upload = async {
+            let mut backoff = Backoff::new(RETRY_PAUSE, timeout / 10);
+            while !self.upload_segments(deleted_topics.clone(), timeout).await {
+                backoff.wait().await;
+            }
+        };
         if self.metadata.topology().supports_backup()
-            && !self.upload_segments(deleted_topics, timeout.min(DELETION_DELAY_MAX)).await
+            && tokio::time::timeout(timeout, upload.boxed()).await.is_err()
         {
             tracing::info!(
                 "the newest records of the deleted topics could not be uploaded to the object \

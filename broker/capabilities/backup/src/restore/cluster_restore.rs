@@ -299,7 +299,12 @@ impl Restore {
         for journal in logs.superseded.iter().chain([&logs.journal]) {
             close_journal(Arc::clone(journal)).await?;
         }
-        let offsets = restored.iter().map(|(tp, log)| (*tp, log.offsets)).collect();
+        let mut offsets: HashMap<_, _> =
+            restored.iter().map(|(tp, log)| (*tp, log.offsets)).collect();
+        // A paused topic may be tiered by a default that the restored brokers lack.
+        for (tp, log) in &mut offsets {
+            log.is_tiered |= is_paused(metadata.topology(), &tp.topic_id);
+        }
         let (broker_id, directory_id) = (self.broker_id, random_id());
         let broker =
             RestoredBy { broker_id, directory_id, tier_store_id: store_id, life, now_ms: now };
