@@ -17,7 +17,7 @@ use strandline_protocol::messages::metadata_response::MetadataResponsePartition;
 use strandline_security::check_topic_name;
 
 use super::admin::AdminPort;
-use super::arguments::{Consent, DataFormat, Topic, TopicCommand};
+use super::arguments::{AdminTarget, Consent, DataFormat, Topic, TopicCommand};
 use super::configs::{self, Owner};
 use super::copy_outcome::conclude;
 use super::erasure::erase_topics;
@@ -77,22 +77,7 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
             erase_topics(&admin, &names, (&erase, consent), format).await
         }
         TopicCommand::Repair { name, partition, dry_run: true, .. } => {
-            // A verification already restores damaged records, so a dry run cannot start one.
-            repair::check_not_inspecting(&target, &name)?;
-            let (within, own) = target.within(&name).unzip();
-            if within.is_some() {
-                let what = format!("cannot repair {name}");
-                strandline_admin::rights::check_alter_cluster(&target.connect().await?, &what)
-                    .await?;
-            }
-            let client = within.as_ref().unwrap_or(&target).connect().await?;
-            let partitions = client.partitions(own.unwrap_or(&name)).await?;
-            check_partition(&name, &partitions, partition)?;
-            let action = format!(
-                "verify {name}-{partition}, restore its damaged records from other copies, and \
-                 list those without a copy, which only --execute discards"
-            );
-            would(format, action)
+            preview_repair(&target, &name, partition, format).await
         }
         TopicCommand::Repair {
             name,
@@ -116,6 +101,28 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
 /// its metadata may still list a topic that was deleted.
 fn is_definite(error: &Error) -> bool {
     error_code(error).is_some_and(|code| !code.is_retriable())
+}
+
+/// A verification already restores damaged records, so a dry run cannot start one.
+async fn preview_repair(
+    target: &AdminTarget,
+    name: &str,
+    partition: i32,
+    format: DataFormat,
+) -> Result<()> {
+    repair::check_not_inspecting(target, name)?;
+    let (within, own) = target.within(name).unzip();
+    if within.is_some() {
+        let what = format!("cannot repair {name}");
+        strandline_admin::rights::check_alter_cluster(&target.connect().await?, &what).await?;
+    }
+    let client = within.as_ref().unwrap_or(target).connect().await?;
+    check_partition(name, &client.partitions(own.unwrap_or(name)).await?, partition)?;
+    let action = format!(
+        "verify {name}-{partition}, restore its damaged records from other copies, and list those \
+         without a copy, which only --execute discards"
+    );
+    would(format, action)
 }
 
 /// The commands that need no admin port.

@@ -146,7 +146,7 @@ impl Source {
     /// The partitions of a deleted topic, whose states are in `tables`.
     fn of_deleted(topic_id: Uuid, former: &FormerTopic, tables: &Tables) -> Vec<Self> {
         let sources = former.leader_epochs.iter().zip(0..).map(|(leader_epoch, partition)| {
-            let tp = TopicPartition { topic_id: topic_id, partition };
+            let tp = TopicPartition { topic_id, partition };
             let version = tables.partition_state(&tp).manifest_version;
             let wanted = WantedLog {
                 tp,
