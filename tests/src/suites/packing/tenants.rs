@@ -9,6 +9,7 @@ use strandline_harness::wire::Wire;
 
 use super::{EVENTS, FOREVER, PACKED};
 use crate::suite::Run;
+use crate::suites::tenants::site::strandline;
 use crate::suites::tenants::{OPERATOR, Site, Store, eventually};
 
 const ADMIN: &str = "acme/admin";
@@ -74,8 +75,9 @@ fn import(run: &Run, site: &Site) -> Result<()> {
     wire.create_topic("limited", 1, &[FOREVER, ("retention.bytes", "1000000")])?;
     wire.produce_anywhere("limited", 0, &json_batch(EVENTS, 0))?;
     let before = packed(site)?;
-    site.admin(ADMIN, &format!("import --from {} --topics limited", source.bootstrap()))?
-        .output()?;
+    let (from, admin) = (source.bootstrap(), site.admin_address(1));
+    let import = strandline(&format!("import --from {from} --topics limited --admin {admin}"))?;
+    import.arg("--admin-config").arg(site.properties(ADMIN)?).output()?;
     ensure!(packed(site)? > before, "the link of a tenant does not pack");
     source.stop()
 }

@@ -4,6 +4,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use rand::rngs::SmallRng;
+use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
 use strandline_harness::http::metric_sum;
 use strandline_harness::wire::{Body, Wire};
@@ -119,8 +121,11 @@ fn is_refused<T>(result: Result<T>, part: &str) -> Result<()> {
     }
 }
 
+/// Packing cannot shrink it to half, so it is stored with the size that it is sent with.
 fn record() -> Result<bytes::Bytes> {
-    batch(Codec::None, &[vec![b'x'; VALUE_BYTES]])
+    let mut random = SmallRng::seed_from_u64(0);
+    let value: Vec<u8> = (0..VALUE_BYTES).map(|_| random.random_range(b' '..=b'~')).collect();
+    batch(Codec::None, &[value])
 }
 
 fn metric(site: &Site, broker: usize, name: &str, label: &str) -> Result<f64> {

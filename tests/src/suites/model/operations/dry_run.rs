@@ -55,10 +55,12 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         check_refused(world, Sender::AdminPort, words)?;
     }
     let policy = topic.config("cleanup.policy");
+    let keeps_local = ["tier.local.copy", "remote.log.copy.disable"].map(|name| topic.config(name));
+    let can_offload = topic.is_tiered() && !keeps_local.contains(&"true");
     for (is_accepted, sender, words) in [
         (policy.contains("delete"), owner, format!("topic empty {local}")),
         (policy.contains("compact"), Sender::AdminPort, format!("topic forget {name}")),
-        (topic.is_tiered(), Sender::AdminPort, format!("tier offload {name}")),
+        (can_offload, Sender::AdminPort, format!("tier offload {name}")),
         (true, owner, format!("topic alter {local} --set retention.bytes=1")),
     ] {
         match is_accepted {
