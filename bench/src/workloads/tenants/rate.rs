@@ -21,7 +21,8 @@ const TURNS: usize = 6;
 
 pub(super) fn rows(run: &Run, dir: &Path) -> Result<Vec<Row>> {
     let site = Site::start(&run.strandline, dir, [TENANT].into_iter())?;
-    let limits = json!({ "produce.rate": 100_u64 << 30, "consume.rate": 100_u64 << 30, "request.rate": 10_000_000 });
+    let limits =
+        json!({ "produce.rate": "100GiB", "consume.rate": "100GiB", "request.rate": "10000000" });
     site.create_tenant(TENANT, "large", &limits, LARGE.partitions)?;
     create_topic(&mut Connection::open(site.address("op"))?, TOPIC, LARGE.partitions)?;
     let (events, admin) = (LARGE.events()?, format!("{TENANT}/admin"));
@@ -39,5 +40,8 @@ pub(super) fn rows(run: &Run, dir: &Path) -> Result<Vec<Row>> {
     }
     let [(_, tenant), (_, operator)] = &sides;
     let metric = "JSON through a tenant's topic, against the operator's";
-    Ok(vec![Row::new(metric, "MB/s", &tenant[1..], &operator[1..], Target::RatioAtLeast(0.9))])
+    let turns = tenant.iter().zip(operator).skip(1);
+    let shares: Vec<_> = turns.map(|(tenant, operator)| 100.0 * tenant / operator).collect();
+    eprintln!("  MB/s of a tenant {tenant:.0?}, of the operator {operator:.0?}");
+    Ok(vec![Row::new(metric, "%", &shares, &[], Target::AtLeast(90.0))])
 }
