@@ -41,7 +41,7 @@ pub(crate) fn shrinkage(topology: &Topology, topic: &Topic) -> Vec<ReassignParti
         }
         let mut replicas = staying.clone();
         replicas.sort_by_key(|id| {
-            partition.replicas.iter().position(|of| of == id).unwrap_or(usize::MAX)
+            partition.replicas.iter().position(|replica| replica == id).unwrap_or(usize::MAX)
         });
         let is_drained = partition.replicas.iter().any(|id| topology.is_draining(*id));
         changes.push(ReassignPartition {

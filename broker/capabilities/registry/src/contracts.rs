@@ -93,12 +93,12 @@ pub(crate) fn check_rules(rule_set: Option<&Value>) -> Result<()> {
 
 /// Whether a stored rule set has a rule of this type.
 pub(crate) fn has_rule_type(rule_set: &[u8], wanted: &str) -> bool {
-    rule_types(&read_json(rule_set).unwrap_or_default()).any(|of| of == wanted)
+    rule_types(&read_json(rule_set).unwrap_or_default()).any(|kind| kind == wanted)
 }
 
 /// Whether serializers encrypt records with this rule set.
 pub(crate) fn encrypts(rule_set: &Value) -> bool {
-    rule_types(rule_set).any(|of| ENCRYPTION_RULES.contains(&of))
+    rule_types(rule_set).any(|kind| ENCRYPTION_RULES.contains(&kind))
 }
 
 fn rule_types(rule_set: &Value) -> impl Iterator<Item = &str> {

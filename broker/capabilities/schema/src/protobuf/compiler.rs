@@ -120,7 +120,7 @@ fn count_scope(
     (messages, enums): (&[DescriptorProto], &[EnumDescriptorProto]),
     names: &mut Names,
 ) -> Result<()> {
-    let symbols: usize = enums.iter().map(|of| of.value.len()).sum();
+    let symbols: usize = enums.iter().map(|declared| declared.value.len()).sum();
     names.count(scope * (fields + messages.len() + enums.len() + symbols))?;
     messages.iter().try_for_each(|message| {
         let fields = message.field.len() + message.extension.len() + message.oneof_decl.len();

@@ -365,7 +365,8 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
             }
             _ => value.read(Part::Value).and_then(|value| Ok([key.read(Part::Key)?, value])),
         }?;
-        if !parts.iter().flatten().all(|of| self.rows.can_hold(&of.plan.binding, &of.members)) {
+        if !parts.iter().flatten().all(|part| self.rows.can_hold(&part.plan.binding, &part.members))
+        {
             return Err(format!("its lists would fill more than {CELLS_MAX} cells of the table"));
         }
         Ok(parts)
