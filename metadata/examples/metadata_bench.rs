@@ -2,6 +2,7 @@
 //!
 //! `cargo run --profile dist -p strandline-metadata --example metadata_bench -- DIR`
 
+#![expect(clippy::disallowed_methods, reason = "it measures real time")]
 #![expect(
     clippy::print_stdout,
     clippy::unwrap_used,

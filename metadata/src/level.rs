@@ -103,6 +103,8 @@ pub const INITIAL_LEVEL: i32 = 8;
 pub const PACKING_OF_ALL_TOPICS: i32 = 9;
 /// With a bucket, the new stored forms of a level wait for its first restore point.
 pub const STORED_LEVEL: i32 = 9;
+/// A broker with a slow disk is set aside. A leader of an earlier version would admit it again.
+pub const SLOW_DISKS: i32 = 9;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -291,6 +291,12 @@ impl Metadata {
         self.inner.shared.contact.may_coordinate()
     }
 
+    /// Makes this broker [refuse its clients](Self::refuses_clients) while it is being set aside.
+    /// They would otherwise keep asking it for the leaders, which it learns last.
+    pub fn set_stepping_aside(&self, is_stepping_aside: bool) {
+        self.inner.shared.contact.set_stepping_aside(is_stepping_aside);
+    }
+
     /// True while other brokers may have taken over and this one's image cannot show it, because
     /// its disk finishes no write or it is cut off from them.
     pub fn refuses_clients(&self) -> watch::Receiver<bool> {

@@ -19,5 +19,5 @@ pub(crate) const RETIRED_BROKER: i8 = 111;
 /// An operation of the admin API: see `image/operations.rs`.
 pub(crate) const OPERATION: i8 = 112;
 
-/// What the cluster remembers about its creation: see `Topology::initial_level`.
+/// What the cluster remembers about itself: see `Topology::initial_level` and `image/slow_broker.rs`.
 pub(crate) const CLUSTER: i8 = 113;

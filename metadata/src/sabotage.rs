@@ -10,8 +10,6 @@ pub enum Sabotage {
     VoteBeforeDurable,
     /// `no-epoch-bump`: a new incarnation gets no new leader epochs.
     NoEpochBump,
-    /// `no-vote-filter`: the vote of an older copy of a data directory counts like any other.
-    NoVoteFilter,
 }
 
 static ACTIVE: OnceLock<Option<Sabotage>> = OnceLock::new();
@@ -21,7 +19,6 @@ pub fn is_on(sabotage: Sabotage) -> bool {
     let active = ACTIVE.get_or_init(|| match std::env::var("STRANDLINE_SABOTAGE").as_deref() {
         Ok("vote-before-durable") => Some(Sabotage::VoteBeforeDurable),
         Ok("no-epoch-bump") => Some(Sabotage::NoEpochBump),
-        Ok("no-vote-filter") => Some(Sabotage::NoVoteFilter),
         _ => None,
     });
     *active == Some(sabotage)

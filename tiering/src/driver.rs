@@ -24,6 +24,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use strandline_log::PartitionLog;
 use strandline_protocol::clock::Clock;
+use strandline_protocol::invariant::{self, Violation};
 use strandline_protocol::{TopicPartition, Uuid, panics};
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
 use tokio::task::JoinSet;
@@ -92,6 +93,9 @@ pub trait TierHost: Send + Sync {
         leader_epoch: i32,
         offset: i64,
     ) -> Result<(), TierError>;
+
+    /// Stops a partition on this broker, because an operation would have broken an invariant.
+    fn stop(&self, _: TopicPartition, _: Violation) {}
 
     /// Seals the active segment of a local log.
     fn seal(&self, tp: TopicPartition);
@@ -436,10 +440,11 @@ impl TierDriver {
             // The partition may have changed since it was checked.
             let next = self.host.partition(tp).and_then(|partition| {
                 let segment = next_segment(&partition, self.tier.tiered_end_offset(tp))?;
-                debug_assert!(
-                    segment.end_offset() <= partition.high_watermark,
-                    "I7: {tp} uploads records that may be truncated"
-                );
+                let (end, committed) = (segment.end_offset(), partition.high_watermark);
+                let is_committed = invariant::check(end <= committed, || {
+                    format!("I7: an upload up to {end} passes the high watermark {committed}")
+                });
+                is_committed.map_err(|violation| self.host.stop(tp, violation)).ok()?;
                 Some((partition.leader_epoch, Arc::clone(segment)))
             });
             let Some((leader_epoch, segment)) = next else {
@@ -509,6 +514,10 @@ impl TierDriver {
                 self.tier.report_success();
                 self.waker.wake(tp);
             }
+            Err(TierError::Violation(violation)) => {
+                self.host.stop(tp, violation);
+                self.plan.failed(tp, self.clock.monotonic());
+            }
             Err(error) if matches!(error.kind(), ErrorKind::Fenced | ErrorKind::Conflict) => {
                 // The winning change is in the metadata, and will be known here by the next
                 // attempt.
@@ -552,6 +561,9 @@ impl TierDriver {
 
     /// Retention of a partition failed.
     fn failed(&mut self, tp: TopicPartition, error: &TierError) {
+        if let TierError::Violation(violation) = error {
+            return self.host.stop(tp, violation.clone());
+        }
         if matches!(error.kind(), ErrorKind::Fenced | ErrorKind::Conflict) {
             // Another leader or a compaction changed the manifest. The next round sees the result.
             tracing::debug!(%tp, %error, "a change of the manifest was refused");
@@ -573,10 +585,10 @@ impl TierDriver {
         let mut log_start_offset = partition.log_start_offset;
         let start = self.expired(partition).await?;
         if let Some(offset) = start.filter(|offset| *offset > log_start_offset) {
-            debug_assert!(
-                offset <= partition.high_watermark,
-                "I18: retention passes the high watermark of {tp}"
-            );
+            let committed = partition.high_watermark;
+            invariant::check(offset <= committed, || {
+                format!("I18: retention up to {offset} passes the high watermark {committed}")
+            })?;
             self.host.advance_log_start(tp, partition.leader_epoch, offset).await?;
             log_start_offset = offset;
         }

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use strandline_protocol::TopicPartition;
+use strandline_protocol::invariant::Violation;
 
 /// Kinds of errors, by what the caller should do about them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -165,6 +166,9 @@ pub struct StoreFault {
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum TierError {
+    /// The operation was refused, and the partition has to stop on this broker.
+    #[error(transparent)]
+    Violation(#[from] Violation),
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreFault),
@@ -347,9 +351,10 @@ impl TierError {
             | Self::FormatFromTheFuture { .. } => ErrorKind::Corrupt,
             Self::Conflict { .. } => ErrorKind::Conflict,
             Self::Fenced { .. } => ErrorKind::Fenced,
-            Self::NotTiered { .. } | Self::NotContiguous { .. } | Self::Invalid(_) => {
-                ErrorKind::Invalid
-            }
+            Self::NotTiered { .. }
+            | Self::NotContiguous { .. }
+            | Self::Invalid(_)
+            | Self::Violation(_) => ErrorKind::Invalid,
             Self::PrefixOwned { .. } | Self::StoreReplaced { .. } | Self::StoreAhead => {
                 ErrorKind::Misconfigured
             }

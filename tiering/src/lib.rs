@@ -104,7 +104,7 @@ pub use retention::{
 };
 pub use scrub::{ScrubOptions, Scrubber};
 pub use scrub_schedule::{Due, ScrubSchedule};
-pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
+pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource, SourceBatches};
 pub use stats::TierStats;
 pub use store::{Bucket, StoreJob, StoreLocation, StoreOptions, open_store};
 pub use sweep::Swept;

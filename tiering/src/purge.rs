@@ -17,6 +17,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use strandline_bucket::{BucketError, Position, Version, Versions};
 use strandline_protocol::Uuid;
+use strandline_supervisor::host::spawn_blocking;
 use thiserror::Error;
 
 use crate::backup::{BackupKind, BackupObject, BackupStore};
@@ -363,7 +364,7 @@ pub(crate) async fn on_files<T: Default + Send + 'static>(
     work: fn(&FilePath) -> std::io::Result<T>,
 ) -> Result<T, PurgeError> {
     let shown = path.display().to_string();
-    match tokio::task::spawn_blocking(move || work(&path)).await.map_err(|_| TierError::Closed)? {
+    match spawn_blocking(move || work(&path)).await.map_err(|_| TierError::Closed)? {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(T::default()),
         done => {
             done.map_err(|error| PurgeError::Blocked(format!("cannot erase `{shown}`: {error}")))

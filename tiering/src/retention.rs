@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use strandline_log::{PartitionLog, SegmentInfo};
+use strandline_supervisor::host::spawn_blocking;
 
 /// Limits; `None` is unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -160,8 +161,7 @@ pub async fn segments_to_expire(
         && segments.iter().any(|it| is_wanted(it) && it.retention_timestamp() < cutoff_ms)
     {
         let log = Arc::clone(log);
-        let checked =
-            tokio::task::spawn_blocking(move || log.segments_to_expire(offset, cutoff_ms));
+        let checked = spawn_blocking(move || log.segments_to_expire(offset, cutoff_ms));
         segments = checked.await.unwrap_or_default();
     }
     segments.into_iter().filter(is_wanted).map(RetainedSegment::from).collect()

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
+use strandline_supervisor::host::file_io;
 use strandline_supervisor::{JobSpec, Supervisor};
 
 /// The interval has this many steps, each between [`STEP_MIN`] and [`STEP_MAX`].
@@ -84,7 +85,9 @@ impl ScrubSchedule {
         // A step of a large history takes long at the limited rate.
         let spec = JobSpec { attempt_timeout: Duration::MAX, ..spec };
         supervisor.spawn_job(spec, move |job| async move {
-            let saved = tokio::fs::read_to_string(&file).await.ok().and_then(|it| it.parse().ok());
+            let path = file.clone();
+            let saved = file_io(|| std::fs::read_to_string(path)).await;
+            let saved = saved.ok().and_then(|it| it.parse().ok());
             let mut done_ms = saved.unwrap_or_else(|| self.clock.unix_millis());
             job.pause(step.min(FIRST_PAUSE_MAX)).await;
             loop {
@@ -98,8 +101,12 @@ impl ScrubSchedule {
                     }
                     done_ms = due.to_ms;
                     // Without the file, the next start only skips the time in which it was down.
-                    let _ = tokio::fs::create_dir_all(&self.dir).await;
-                    let _ = tokio::fs::write(&file, done_ms.to_string()).await;
+                    let (dir, file) = (self.dir.clone(), file.clone());
+                    let saving = file_io(move || {
+                        std::fs::create_dir_all(dir)?;
+                        std::fs::write(file, done_ms.to_string())
+                    });
+                    let _ = saving.await;
                 }
                 job.pause(step).await;
             }

@@ -1,11 +1,10 @@
 //! The log's sealed segments as a source of uploads.
 
-use bytes::Bytes;
 use strandline_log::{ProducerState, SealedSegment};
 
 use crate::error::TierError;
 use crate::format::{self, ProducerEntry, ProducerSnapshot, SnapshotBatch};
-use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
+use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource, SourceBatches};
 
 impl SegmentSource for SealedSegment {
     fn base_offset(&self) -> i64 {
@@ -40,7 +39,7 @@ impl SegmentSource for SealedSegment {
         ProducersAtEnd::of(&producers).map_err(|error| error.to_string())
     }
 
-    fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_> {
+    fn batches(&self) -> SourceBatches {
         Box::new(Self::batches(self).map(|batches| batches.map_err(|error| error.to_string())))
     }
 }

@@ -2,6 +2,7 @@
 //! their own.
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 use crate::format::SegmentEntry;
 
@@ -22,6 +23,10 @@ pub struct ProducersAtEnd {
     /// First offset of the oldest transaction whose marker is not below the end.
     pub open_transaction_offset: Option<i64>,
 }
+
+/// Batches in order. Each item holds one or several whole batches, and may block. It is an error
+/// when the source cannot be read there; nothing follows that.
+pub type SourceBatches = Box<dyn Iterator<Item = Result<Bytes, String>> + Send>;
 
 /// A sealed, immutable, stable range `[base_offset, end_offset)` of one partition.
 pub trait SegmentSource: Send + Sync {
@@ -49,10 +54,10 @@ pub trait SegmentSource: Send + Sync {
     fn last_source(&self) -> Option<&SegmentEntry> {
         None
     }
-    /// All batches in order; each item holds one or several whole batches. Runs on a blocking
-    /// thread.
-    ///
-    /// # Errors
-    /// An item is an error when the local log cannot be read there; nothing follows it.
-    fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_>;
+    /// The batches that it has from the beginning.
+    fn batches(&self) -> SourceBatches;
+    /// Waits for further batches, if they are produced during the upload. `None` after the last.
+    fn more_batches(&self) -> BoxFuture<'_, Option<SourceBatches>> {
+        Box::pin(std::future::ready(None))
+    }
 }

@@ -16,7 +16,8 @@ use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
-use strandline_protocol::{TopicPartition, Uuid};
+use strandline_protocol::sabotage::{self, Sabotage};
+use strandline_protocol::{TopicPartition, Uuid, invariant};
 use tokio::sync::Semaphore;
 
 use crate::budget::Budget;
@@ -87,7 +88,10 @@ impl Uploader {
         let base_offset = continue_at(&manifest, source.as_ref())?;
         let offsets = base_offset..source.end_offset();
         let entry = self.put(tp, leader_epoch, source, base_offset).await?;
-        debug_assert_eq!(entry.base_offset..entry.end_offset, offsets, "I18: an object of {tp}");
+        let stored = entry.base_offset..entry.end_offset;
+        invariant::check(stored == offsets, || {
+            format!("I18: the object of the offsets {offsets:?} has {stored:?}")
+        })?;
         match self.append(manifest, leader_epoch, &entry).await {
             Ok(version) => Ok(Uploaded { entry, version }),
             Err(error @ TierError::CommitUnknown { .. }) => self.find_commit(tp, entry, error),
@@ -229,7 +233,9 @@ impl Uploader {
     ) -> Result<SegmentEntry, TierError> {
         let key = identity.key.clone();
         let built = put_object(self.store.as_ref(), source, identity, limits).await?;
-        verify_object(&self.store, &key, &built, limits).await?;
+        if !sabotage::is_on(Sabotage::UnverifiedUpload) {
+            verify_object(&self.store, &key, &built, limits).await?;
+        }
         Ok(built.entry)
     }
 

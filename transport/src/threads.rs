@@ -28,6 +28,7 @@ pub(crate) struct LaneThread {
 }
 
 impl LaneThread {
+    #[expect(clippy::disallowed_methods, reason = "a simulation replaces the link")]
     pub(crate) fn start(lane: Lane) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (handle, (stop, stopped)) = (runtime.handle().clone(), oneshot::channel());

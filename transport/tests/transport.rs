@@ -114,6 +114,7 @@ async fn bulk_connections_are_made_on_demand_and_reused() {
 
 /// Relays datagrams from the bulk port of `front` to that of `target`, and reports each new sender. With `only`, it
 /// is a firewall that drops those of other senders.
+#[expect(clippy::disallowed_methods, reason = "this test runs in real time")]
 fn relay(
     front: SocketAddr,
     target: SocketAddr,

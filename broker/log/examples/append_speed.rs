@@ -3,6 +3,8 @@
 //! One thread appends to all partitions in turn and keeps a bounded number of bytes in flight, as
 //! connections with requests in flight do. Prints MB/s and CPU seconds per GB. If the environment
 //! variable `ABORT` is set, it exits as in a crash, and the next run prints the recovery report.
+
+#![expect(clippy::disallowed_methods, reason = "it measures real time")]
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
 use std::sync::Arc;

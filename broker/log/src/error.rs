@@ -8,6 +8,9 @@ use crate::disk::ReadFailure;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LogError {
+    /// The operation was refused, and the partition has to stop on this broker.
+    #[error(transparent)]
+    Violation(#[from] strandline_protocol::invariant::Violation),
     /// Another process has the directory.
     #[error("the journal in `{}` is in use by {holder}", dir.display())]
     InUse {

@@ -27,6 +27,7 @@ impl FatalHook {
 
 impl Default for FatalHook {
     /// Reports the reason, and exits with a non-zero status.
+    #[expect(clippy::disallowed_methods, reason = "a simulation sets its own hook")]
     fn default() -> Self {
         Self::new(|reason| {
             tracing::error!(reason, "the journal cannot continue; exiting");

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use strandline_log::LogError;
 use strandline_replica::{Applier, Partitions};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 use tokio_util::sync::CancellationToken;
 
@@ -25,7 +26,7 @@ pub(crate) fn start(applier: Applier, partitions: Arc<Partitions>, supervisor: &
 async fn run(mut applier: Applier, partitions: Arc<Partitions>, job: Job, stop: CancellationToken) {
     let mut changes = applier.changes();
     loop {
-        let applying = tokio::task::spawn_blocking(move || (applier.apply(), applier));
+        let applying = spawn_blocking(move || (applier.apply(), applier));
         // After a panic, the process stops.
         let Ok((result, same)) = job.watch(applying).await else { return };
         applier = same;

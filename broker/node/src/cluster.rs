@@ -27,6 +27,7 @@ use tokio::sync::watch;
 
 use crate::StartError;
 use crate::discovery::{Discovery, own_address};
+use crate::stages::Process;
 
 /// The directory with the certificates of this broker.
 #[must_use]
@@ -178,16 +179,30 @@ async fn set_passwords(
     stored.map(drop).map_err(|error| StartError::Cluster(format!("cannot set passwords: {error}")))
 }
 
-/// Listens for other brokers, if the settings say where. A broker alone opens no port for them.
-pub(crate) fn listen(
-    settings: &Settings,
-    node_id: i32,
+/// How this broker takes part in its cluster. A broker alone opens no port for others.
+pub(crate) fn options(
+    process: &Process,
     incarnation: Uuid,
     join: watch::Receiver<Vec<String>>,
 ) -> Result<Option<ClusterOptions>, StartError> {
-    let Some(listener) = settings.get(&CLUSTER_LISTENER) else {
+    let settings = &process.settings;
+    if settings.get(&CLUSTER_LISTENER).is_none() {
         return Ok(None);
-    };
+    }
+    Ok(Some(ClusterOptions {
+        link: process.environment.link(settings, incarnation)?,
+        address: advertised_address(settings)?,
+        join,
+        voters: usize::try_from(settings.get(&METADATA_VOTERS)).unwrap_or(3),
+        heartbeat_interval: settings.get(&BROKER_HEARTBEAT_INTERVAL_MS),
+        session_timeout: settings.get(&BROKER_SESSION_TIMEOUT_MS),
+        timers: RaftTimers::default(),
+    }))
+}
+
+/// Opens the ports for other brokers.
+pub(crate) fn listen(settings: &Settings, incarnation: Uuid) -> Result<QuicLink, StartError> {
+    let (listener, node_id) = (settings.get(&CLUSTER_LISTENER), settings.get(&NODE_ID));
     let certificates = open_certificates(settings)?;
     if u64::try_from(node_id) != Ok(certificates.node()) {
         let node = certificates.node();
@@ -196,23 +211,13 @@ pub(crate) fn listen(
             certificates_dir(settings).display()
         )));
     }
-    let listen = resolve(&listener)?;
-    let address = advertised_address(settings)?;
+    let listen = resolve(&listener.unwrap_or_default())?;
     let directory = settings.data_dir().join("metadata");
     let directory_id = strandline_metadata::directory_id(&directory, incarnation)
         .map_err(|source| StartError::Directory { dir: directory, source })?;
     let identity = Identity { incarnation, directory_id, levels: level::MIN..=level::MAX };
     let bulk_threads = usize::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
-    let link = QuicLink::start(QuicOptions { listen, certificates, identity, bulk_threads })?;
-    Ok(Some(ClusterOptions {
-        link: Arc::new(link),
-        address,
-        join,
-        voters: usize::try_from(settings.get(&METADATA_VOTERS)).unwrap_or(3),
-        heartbeat_interval: settings.get(&BROKER_HEARTBEAT_INTERVAL_MS),
-        session_timeout: settings.get(&BROKER_SESSION_TIMEOUT_MS),
-        timers: RaftTimers::default(),
-    }))
+    Ok(QuicLink::start(QuicOptions { listen, certificates, identity, bulk_threads })?)
 }
 
 /// The id in the certificate of this broker, if it has one.

@@ -18,12 +18,13 @@
 
 mod apply_metadata;
 pub mod cluster;
+mod data_directory;
 pub mod diagnostics;
 mod discovery;
 mod discovery_reconciler;
+mod environment;
 mod http;
 mod ignored_denials;
-mod last_write;
 mod limited_producers;
 mod listener_tls;
 mod metrics;
@@ -35,6 +36,8 @@ mod stages;
 mod start_error;
 mod tenant_endpoint;
 
+pub use data_directory::DataDirectory;
+pub use environment::{Environment, System};
 pub use node::{Internals, Node};
 pub use start_error::StartError;
 pub use tenant_endpoint::ADMIN_PROPERTY;

@@ -1,6 +1,5 @@
 //! Metrics that are read from parts of the node at every scrape.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use strandline_log::{DiskLevel, Journal};
@@ -19,13 +18,12 @@ pub(crate) struct JournalMetrics {
     journal: Arc<Journal>,
     memory: MemoryBudget,
     footers: Charge,
-    data_dir: PathBuf,
 }
 
 impl JournalMetrics {
-    pub(crate) fn new(journal: Arc<Journal>, memory: &MemoryBudget, data_dir: PathBuf) -> Self {
+    pub(crate) fn new(journal: Arc<Journal>, memory: &MemoryBudget) -> Self {
         let footers = memory.pool(PoolName::Indexes).charge();
-        Self { journal, memory: memory.clone(), footers, data_dir }
+        Self { journal, memory: memory.clone(), footers }
     }
 }
 
@@ -54,8 +52,8 @@ impl MetricsSource for JournalMetrics {
         plain("producers_refused", stats.producers_refused);
         plain("producers_evicted", stats.producers_evicted);
         plain("journal_space_level", level);
-        if let Ok(space) = rustix::fs::statvfs(&self.data_dir) {
-            plain("disk_free_bytes", space.f_bavail.saturating_mul(space.f_frsize));
+        if let Ok(space) = self.journal.disk_space() {
+            plain("disk_free_bytes", space.available);
         }
         samples.push(Sample::plain("journal_write_age_seconds", stats.write_age.as_secs_f64()));
         samples.push(Sample::labelled("cache_hits", "tail", stats.tail_hits as f64));

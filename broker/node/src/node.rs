@@ -12,7 +12,6 @@ use strandline_coordinator::GroupCoordinator;
 use strandline_log::Journal;
 use strandline_metadata::Metadata;
 use strandline_metrics::Metrics;
-use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_replica::Partitions;
 use strandline_resources::MemoryBudget;
 use strandline_security::{Audit, Authorizer, check_super_users};
@@ -20,12 +19,14 @@ use strandline_settings::Settings;
 use strandline_supervisor::Phase;
 use strandline_telemetry::Exporter;
 
-use crate::StartError;
 use crate::diagnostics::Warnings;
 use crate::discovery::Discovery;
 use crate::http::HttpPorts;
-use crate::stages::{Joined, Outputs, Process, Replicas, Serving, StoreServices, bind, reachable};
+use crate::stages::{
+    Joined, Outputs, Process, Replicas, Serving, StoreServices, prepare_directory, reachable,
+};
 use crate::tenant_endpoint::check_tenant_listener;
+use crate::{Environment, StartError, System};
 
 /// How long the jobs of one phase may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -60,22 +61,23 @@ impl Node {
     /// # Errors
     /// [`StartError`], one line with a hint.
     pub async fn start(settings: Settings, warnings: Warnings) -> Result<Self, StartError> {
-        Self::start_with(settings, warnings, None).await
+        Self::start_in(Arc::new(System::default()), settings, warnings, None).await
     }
 
-    /// Starts a node with an authorizer, or with the one that the settings ask for.
+    /// Starts a node in `environment`, with an authorizer or with the one that the settings ask for.
     ///
     /// # Errors
     /// As [`start`](Self::start).
-    pub async fn start_with(
+    pub async fn start_in(
+        environment: Arc<dyn Environment>,
         mut settings: Settings,
         warnings: Warnings,
         authorizer: Option<Arc<dyn Authorizer>>,
     ) -> Result<Self, StartError> {
         check_super_users(&settings).map_err(StartError::Security)?;
         check_tenant_listener(&settings)?;
-        let mut bound = bind(&settings).await?;
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
+        prepare_directory(&settings)?;
+        let (mut bound, clock) = (environment.bind(&settings).await?, environment.clock());
         let audit = Audit::open(&settings, Arc::clone(&clock));
         let (audit, audit_lines) = audit.map_err(StartError::Audit)?;
         let discovery = Discovery::open(&settings, Arc::clone(&clock)).await?;
@@ -84,10 +86,9 @@ impl Node {
             Box::pin(discovery.join_cluster(&mut settings)).await?;
             bound.iter_mut().for_each(|bound| bound.advertise(&settings));
         }
-        let exporter =
-            Exporter::new(&settings, Arc::clone(&clock)).map_err(StartError::Telemetry)?;
+        let exporter = Exporter::new(&settings, clock).map_err(StartError::Telemetry)?;
         let outputs = Outputs { audit_lines, exporter };
-        let process = Process::new(settings, clock, warnings);
+        let process = Process::new(settings, environment, warnings);
         bound.iter().flat_map(|it| &it.listener().tls).for_each(|tls| process.tls.add(tls));
         let authenticators = bound.iter().filter_map(|it| it.listener().authenticator.clone());
         process.authenticators.lock().extend(authenticators);
@@ -121,6 +122,11 @@ impl Node {
             groups: &self.serving.broker().groups,
             handlers: self.serving.broker(),
         }
+    }
+
+    /// Serves the clients of all listeners.
+    pub fn server(&self) -> &Server {
+        &self.server
     }
 
     /// The admin API with the rights of whoever can read the data directory.
@@ -158,6 +164,7 @@ impl Node {
     pub async fn shutdown(self) {
         let Self { process, joined, serving, server, .. } = self;
         process.readiness.set(false);
+        serving.replicas.replication.iter().for_each(|replication| replication.announce_stop());
         let points = serving.store.as_ref().map(|store| LastBackup::begin(&store.restore_points));
         let mut backup = OptionFuture::from(points).await;
         if let Some(replication) = &serving.replicas.replication {

@@ -1,11 +1,12 @@
 //! Findings about the process: its start, a disk that hangs, its TLS files, and its audit log.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_security::Audit;
+use tokio::time::Instant;
 
 use crate::stages::Process;
 

@@ -5,6 +5,8 @@
 //! with the result, which the command reads through its open descriptor. A file without a lock was
 //! left by an interrupted command, or is part of a copy of the directory, and is discarded.
 
+#![expect(clippy::disallowed_methods, reason = "only a command of its own waits here")]
+
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, fchown};
@@ -21,7 +23,7 @@ use strandline_security::{
     login_name, super_users,
 };
 use strandline_supervisor::Phase;
-use tokio::task::spawn_blocking;
+use strandline_supervisor::host::spawn_blocking;
 
 use crate::stages::Process;
 

@@ -73,9 +73,9 @@ impl Image {
         if !repeated {
             self.proposers.retire_broker(broker_id);
         }
-        let known = registered.map_or(Uuid::ZERO, |broker| broker.journal_id);
-        let is_replaced = known != Uuid::ZERO && known != command.journal_id;
+        let is_replaced = registered.is_some_and(|it| is_other(it.journal_id, command.journal_id));
         let can_recover = self.topology.supports_recovery() && self.topology.brokers.len() > 1;
+        let slow = self.topology.slow_broker();
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             if is_replaced || is_older {
                 controller::lose_records(partition, broker_id, can_recover);
@@ -85,7 +85,7 @@ impl Image {
             // No process appends under an epoch that was granted to another.
             let leads = partition.leader == broker_id && !repeated;
             if leads || !controller::has_leader(brokers, partition) {
-                controller::elect(brokers, partition, unclean);
+                controller::elect_fast(brokers, partition, unclean, slow);
             }
         });
         self.assign_shards((!repeated).then_some(broker_id));
@@ -126,6 +126,20 @@ impl Image {
         Ok(Reply::Done)
     }
 
+    /// Follows a change of the broker that is set aside. It keeps what no other in-sync replica can lead.
+    pub(super) fn relieve_slow_broker(&mut self) {
+        if let Some(slow) = self.topology.slow_broker() {
+            self.change_partitions(slow.id, |brokers, partition, _| {
+                let can_lead =
+                    |id: &i32| *id != slow.id && brokers.get(id).is_some_and(|it| !it.is_fenced);
+                if partition.leader == slow.id && partition.isr.iter().any(can_lead) {
+                    controller::elect_fast(brokers, partition, false, Some(slow));
+                }
+            });
+        }
+        self.assign_shards(None);
+    }
+
     /// Takes every leadership and coordinator shard from a broker that does not answer.
     pub(super) fn fence_broker(&mut self, command: &FenceBroker) -> Outcome {
         let broker_id = command.broker_id;
@@ -138,10 +152,11 @@ impl Image {
         }
         Arc::make_mut(broker).is_fenced = true;
         self.topology_changed = true;
+        let slow = self.topology.slow_broker();
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             controller::leave_isr(partition, broker_id);
             if partition.leader == broker_id {
-                controller::elect(brokers, partition, unclean);
+                controller::elect_fast(brokers, partition, unclean, slow);
             }
         });
         self.assign_shards(None);
@@ -225,6 +240,11 @@ impl Image {
             }
         }
     }
+}
+
+/// Whether a broker comes with another journal than it had, if that is known.
+fn is_other(known: Uuid, journal_id: Uuid) -> bool {
+    known != Uuid::ZERO && known != journal_id
 }
 
 pub(crate) fn listener(listener: BrokerListener) -> Option<Listener> {

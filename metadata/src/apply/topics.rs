@@ -112,7 +112,8 @@ impl Image {
                 isr: self.live_replicas(&replicas),
                 ..PartitionRegistration::new(replicas)
             };
-            controller::elect(&self.topology.brokers, &mut partition, false);
+            let slow = self.topology.slow_broker();
+            controller::elect_fast(&self.topology.brokers, &mut partition, false, slow);
             partition.partition_epoch = 0;
             partitions.push(partition);
         }
@@ -324,12 +325,15 @@ impl Image {
             let broker =
                 key.name.parse().ok().filter(|_| key.resource_type == resource_type::BROKER);
             let was_held = broker.map(|id| self.topology.is_held(id));
+            let was_slow = self.topology.slow_broker().map(|slow| slow.id);
             let configs = self.topology.configs.entry(key.clone()).or_default();
             change_configs(Arc::make_mut(configs), &command.changes);
             if configs.is_empty() {
                 self.topology.configs.remove(&key);
             }
-            if broker.map(|id| self.topology.is_held(id)) != was_held {
+            if self.topology.slow_broker().map(|slow| slow.id) != was_slow {
+                self.relieve_slow_broker();
+            } else if broker.map(|id| self.topology.is_held(id)) != was_held {
                 self.assign_shards(None);
             }
         }

@@ -21,7 +21,7 @@
 //! terminates. No move puts replicas from two racks into one, unless a broker must be vacated and
 //! there is no alternative.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -84,6 +84,8 @@ pub struct Load {
     pub traffic: HashMap<TopicPartition, Vec<u64>>,
     /// Whether `traffic` covers enough time to move leaders for it.
     pub is_traffic_lasting: bool,
+    /// Moving partitions that grow faster than they may be copied. Other moves do not wait for them.
+    pub outgrown: HashSet<TopicPartition>,
 }
 
 /// The disk of a broker.
@@ -171,6 +173,22 @@ pub fn balance(topology: &Topology, load: &Load, options: BalancerOptions<'_>) -
         plan.balance_leaders();
     }
     plan.moves
+}
+
+/// Whether the balancer is going to move replicas or leaders once the current moves have ended,
+/// as far as their numbers and racks decide that.
+pub fn will_rebalance(topology: &Topology, options: BalancerOptions<'_>) -> bool {
+    let load = Load::default();
+    let mut plan =
+        Plan::new(topology, &load, BalancerOptions { at_once: Some(usize::MAX), ..options });
+    plan.partitions.iter_mut().for_each(|it| (it.can_move, it.is_whole) = (true, true));
+    plan.order_by_zones();
+    if options.rebalance {
+        plan.spread_racks();
+        plan.balance_replicas();
+        plan.balance_leaders();
+    }
+    !plan.moves.is_empty()
 }
 
 /// The load of a broker after all moves have ended.
@@ -292,10 +310,10 @@ impl<'a> Plan<'a> {
                 None => Pace::by_bytes(LARGE_MOVES, options.rate),
             },
             growing: Pace::by_bytes(LARGE_RESTORES, options.rate),
-            is_stable: topology
-                .brokers
-                .values()
-                .all(|broker| !broker.is_fenced || topology.is_draining(broker.broker_id)),
+            is_stable: topology.brokers.values().all(|broker| {
+                let is_out = broker.is_fenced || topology.is_set_aside(broker.broker_id);
+                !is_out || topology.is_draining(broker.broker_id)
+            }),
             is_settled: true,
             moves: Vec::new(),
         };
@@ -338,7 +356,8 @@ impl<'a> Plan<'a> {
         let is_stuck = replicas.iter().any(|id| self.must_leave(*id).is_some());
         // A move to a broker that is down copies nothing. Its replacement may wait for other moves.
         let is_down = |id| !self.topology.is_live(id, None);
-        let is_paused = change.is_some_and(|change| change.adding().any(is_down));
+        let is_outgrown = load.outgrown.contains(&id);
+        let is_paused = is_outgrown || change.is_some_and(|change| change.adding().any(is_down));
         match change.map(|change| change.reason) {
             Some(MoveReason::Requested) => self.is_stable = false,
             Some(_) if is_stuck || is_paused => {}
@@ -346,7 +365,7 @@ impl<'a> Plan<'a> {
             Some(_) => self.moving.take(weight),
             None => {}
         }
-        self.is_settled &= change.is_none();
+        self.is_settled &= change.is_none() || is_outgrown;
         self.count(replicas, |share| share.add_replica(rate));
         self.count(&replicas[..1], |share| share.add_leader(rate));
         let needed = min_isr.min(wanted.max(partition.replication_factor()));

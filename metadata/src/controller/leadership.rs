@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use strandline_protocol::codec::Uuid;
 
+use crate::SlowBroker;
 use crate::image::{
     BrokerRegistration, Brokers, COORDINATOR_SHARDS, NO_BROKER, PartitionRegistration, ShardOwner,
     Topology, live_broker,
@@ -34,6 +35,20 @@ pub(crate) fn elect(brokers: &Brokers, partition: &mut PartitionRegistration, un
     match former.chain(partition.replicas.iter()).find_map(alive).filter(|_| unclean) {
         Some(leader) => appoint_unclean(partition, leader),
         None => appoint(partition, None),
+    }
+}
+
+/// As [`elect`], but the broker that is set aside leads only if no other in-sync replica is alive.
+pub(crate) fn elect_fast(
+    brokers: &Brokers,
+    partition: &mut PartitionRegistration,
+    unclean: bool,
+    slow: Option<SlowBroker>,
+) {
+    let is_fast = |id: &&i32| slow.is_none_or(|slow| slow.id != **id) && partition.isr.contains(id);
+    match partition.replicas.iter().filter(is_fast).find_map(|id| live_broker(brokers, *id)) {
+        Some(leader) => appoint(partition, Some(leader)),
+        None => elect(brokers, partition, unclean),
     }
 }
 
@@ -148,6 +163,9 @@ pub(crate) fn assign_shards(
         topology.live_brokers().map(|broker| (broker.broker_id, Vec::new())).collect();
     if !owned.keys().all(|id| topology.is_held(*id)) {
         owned.retain(|id, _| !topology.is_held(*id));
+    }
+    if owned.len() > 1 {
+        owned.retain(|id, _| !topology.is_set_aside(*id));
     }
     let mut free = Vec::new();
     for (shard, owner) in topology.shards.iter().enumerate() {

@@ -23,14 +23,14 @@ mod schema_merge;
 mod traffic;
 mod voters;
 
-pub use balancer::{BalancerOptions, Disk, LeaderCause, Load, Move, balance};
+pub use balancer::{BalancerOptions, Disk, LeaderCause, Load, Move, balance, will_rebalance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks, Disagreement};
 pub use following::{follow, restore_access};
 pub(crate) use leader_zones::LEADER_ZONES;
 pub use leader_zones::LeaderZones;
 pub(crate) use leadership::{
-    appoint, appoint_unclean, assign_shards, depose, disqualify, elect, has_leader, leave_isr,
-    lose_records, set_isr, set_min_isr, suspect_records,
+    appoint, appoint_unclean, assign_shards, depose, disqualify, elect, elect_fast, has_leader,
+    leave_isr, lose_records, set_isr, set_min_isr, suspect_records,
 };
 pub(crate) use liveness::{Liveness, Suspicion};
 pub use placement::{

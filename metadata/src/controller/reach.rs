@@ -3,6 +3,9 @@
 //! Brokers send heartbeats on connections of their own. If they cannot connect to the controller,
 //! for example because its name resolves to a former address, they still acknowledge its entries.
 //! It then stays in office and hears no heartbeat, although every other broker is healthy.
+//!
+//! A controller that has lost its majority altogether is in the way too: the voters that still hear
+//! it refuse to elect another one, and the others may need their votes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,13 +18,15 @@ pub(crate) struct Reach {
     own: u64,
     session: Duration,
     heard: BTreeMap<u64, Duration>,
-    /// Since when a majority acknowledges entries, and does not reach this node.
+    /// Since when no majority reaches this node.
     lost_since: Option<Duration>,
+    /// Whether this node has had a lease in its term.
+    is_established: bool,
 }
 
 impl Reach {
     pub(crate) fn new(own: u64, session: Duration) -> Self {
-        Self { own, session, heard: BTreeMap::new(), lost_since: None }
+        Self { own, session, heard: BTreeMap::new(), lost_since: None, is_established: false }
     }
 
     /// A heartbeat has come.
@@ -31,7 +36,7 @@ impl Reach {
 
     /// Another term begins.
     pub(crate) fn reset(&mut self) {
-        self.lost_since = None;
+        (self.lost_since, self.is_established) = (None, false);
     }
 
     /// Whether the silence of a broker is its own fault. Brokers that lose the controller together
@@ -41,16 +46,21 @@ impl Reach {
         is_majority(voters, |id| id == self.own || self.heard.get(&id).is_some_and(is_recent))
     }
 
-    /// Without a lease the voters do not hear this node either, and elect another by themselves.
+    /// A new controller waits longer: voters learn of it only after a write to its disk, and those of
+    /// version 0.8 after one to their own too.
     pub(crate) fn must_step_down(
         &mut self,
         voters: &[BTreeSet<u64>],
         has_lease: bool,
         now: Duration,
     ) -> bool {
-        let is_lost = has_lease && !self.has_majority(voters, now);
+        if has_lease && !self.is_established {
+            (self.lost_since, self.is_established) = (None, true);
+        }
+        let patience = if self.is_established { self.session / 2 } else { 2 * self.session };
+        let is_lost = !self.has_majority(voters, now);
         self.lost_since = is_lost.then(|| self.lost_since.unwrap_or(now));
-        self.lost_since.is_some_and(|since| now >= since + self.session / 2)
+        self.lost_since.is_some_and(|since| now >= since + patience)
     }
 }
 
@@ -81,9 +91,10 @@ mod tests {
     }
 
     #[test]
-    fn only_the_time_with_a_lease_counts() {
-        assert_eq!(steps_down_at(&[], |_| false), None);
-        assert_eq!(steps_down_at(&[], |now| now >= 9_000), Some(10_500));
+    fn a_controller_without_a_lease_steps_down_too_and_a_new_one_later() {
+        assert_eq!(steps_down_at(&[(2, 1_000)], |now| now <= 1_000), Some(4_100));
+        assert_eq!(steps_down_at(&[], |_| false), Some(6_000));
+        assert_eq!(steps_down_at(&[], |now| now >= 5_000), Some(6_000 + 500));
     }
 
     #[test]

@@ -20,6 +20,7 @@ pub(crate) mod reassignment;
 pub(crate) mod schemas;
 pub(crate) mod sharded;
 mod slots;
+pub(crate) mod slow_broker;
 pub(crate) mod table_state;
 pub(crate) mod table_usage;
 pub(crate) mod tables;

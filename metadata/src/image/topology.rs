@@ -355,6 +355,10 @@ impl Topology {
         let of_brokers = [resource_type::BROKER, resource_type::RETIRED_BROKER];
         self.configs
             .retain(|key, _| !of_brokers.contains(&key.resource_type) || key.name.is_empty());
+        self.configs.retain(|key, _| {
+            key.resource_type != resource_type::CLUSTER
+                || &*key.name != super::slow_broker::RESOURCE
+        });
     }
 
     /// The topic with this id.

@@ -37,6 +37,11 @@ const CAUGHT_UP: u64 = 100;
 /// Pause before a new leader tries again to commit its first entry.
 const PAUSE: Duration = Duration::from_millis(10);
 
+/// Why a controller steps down.
+const NO_MAJORITY: &str = "most voters do not respond";
+const UNREACHABLE: &str = "most voters cannot connect to it: check that cluster.advertised.listener \
+    resolves to this broker, and that its port is open";
+
 /// Results of a join.
 const ACCEPTED: i8 = 0;
 const NOT_LEADER: i8 = 1;
@@ -78,7 +83,10 @@ impl ActiveController {
 
     pub(super) fn heartbeat(&self, beat: &BeatRequest) -> BeatAnswer {
         let now = self.contact.now();
-        self.reach.lock().hear(beat.broker_id.unsigned_abs().into(), now);
+        // A voter that cannot write keeps no controller in office that lacks its lease.
+        if !beat.hangs || self.has_leader_lease() {
+            self.reach.lock().hear(beat.broker_id.unsigned_abs().into(), now);
+        }
         if beat.hangs {
             return self.report_disk_stall(beat, now);
         }
@@ -262,6 +270,7 @@ impl ActiveController {
     pub(super) fn start(self: Arc<Self>, link: &Arc<dyn Link>) {
         spawn_owned(Arc::clone(&self).note_progress());
         spawn_owned(Arc::clone(&self).replace_lost_brokers());
+        spawn_owned(Arc::clone(&self).step_down_if_unfit());
         spawn_owned(self.run(Arc::clone(link)));
     }
 
@@ -273,7 +282,6 @@ impl ActiveController {
             let Some(led) = leader.filter(|leader| leader.node_id == self.own) else {
                 leadership.changed(leader).await;
                 self.liveness.lock().reset();
-                self.reach.lock().reset();
                 self.full.lock().clear();
                 self.journals.lock().clear();
                 *self.clocks.lock() = Clocks::default();
@@ -289,12 +297,6 @@ impl ActiveController {
             let topology = self.published.topology();
             let now = self.contact.now();
             panics::point("watch over brokers");
-            let has_lease = self.has_leader_lease();
-            if self.reach.lock().must_step_down(&leadership.voters(), has_lease, now) {
-                self.step_down(led.term).await;
-                leadership.changed(leader).await;
-                continue;
-            }
             let (suspects, next) = self.liveness.lock().suspects(&topology, now);
             for (broker_id, incarnation, suspicion) in suspects {
                 let this = Arc::clone(&self);
@@ -306,7 +308,7 @@ impl ActiveController {
                     }
                 });
             }
-            self.add_voters().await;
+            self.adjust_voters(led.term);
             tokio::select! {
                 () = tokio::time::sleep(next.saturating_sub(now)) => {}
                 () = leadership.changed(leader) => {}
@@ -315,11 +317,40 @@ impl ActiveController {
         }
     }
 
-    async fn step_down(&self, term: u64) {
-        tracing::warn!(
-            "this controller steps down, because most voters cannot connect to it: check that \
-             cluster.advertised.listener resolves to this broker, and that its port is open"
-        );
+    async fn step_down_if_unfit(self: Arc<Self>) {
+        let mut leadership = self.leadership.clone();
+        loop {
+            let leader = leadership.leader();
+            self.reach.lock().reset();
+            let watch = async {
+                let led = leader.filter(|leader| leader.node_id == self.own)?;
+                loop {
+                    let (voters, has_lease) = (self.leadership.voters(), self.has_leader_lease());
+                    if self.reach.lock().must_step_down(&voters, has_lease, self.contact.now()) {
+                        return Some((led.term, if has_lease { UNREACHABLE } else { NO_MAJORITY }));
+                    }
+                    if self.is_slow_and_replaceable(&voters) {
+                        return Some((led.term, "its disk is slow"));
+                    }
+                    tokio::time::sleep(self.session / 8).await;
+                }
+            };
+            tokio::select! {
+                Some((term, cause)) = watch => self.step_down(term, cause).await,
+                () = leadership.changed(leader) => {}
+            }
+            leadership.changed(leader).await;
+        }
+    }
+
+    fn is_slow_and_replaceable(&self, voters: &[BTreeSet<u64>]) -> bool {
+        let topology = self.published.topology();
+        let is_other = |id| id != self.own && may_vote(&topology, id);
+        topology.is_set_aside(broker_id(self.own.cast_signed())) && is_majority(voters, is_other)
+    }
+
+    async fn step_down(&self, term: u64, cause: &str) {
+        tracing::warn!("this controller steps down, because {cause}");
         self.contact.defer_to_others();
         self.contact.expect_leader();
         raise_term(&self.writer.raft, term + 1).await;
@@ -343,13 +374,17 @@ impl ActiveController {
         // write stops its heartbeats to the others, and they elect another leader.
         let is_heard =
             broker_id.unsigned_abs() == self.own as u32 && suspicion != Suspicion::DiskStalled;
-        let is_excused = suspicion == Suspicion::Dead
-            && !self.reach.lock().has_majority(&self.leadership.voters(), now);
+        let is_reached = self.reach.lock().has_majority(&self.leadership.voters(), now);
+        let is_excused = suspicion == Suspicion::Dead && !is_reached;
+        // A majority that needs a slow disk seldom gives a lease. Its heartbeats show as well who is
+        // missing, and the entry is not committed if there is another leader.
+        let is_followed =
+            self.has_leader_lease() || is_reached && self.contact.is_ready_leader(&self.leadership);
         // Written once: if this node loses its leadership, the next leader decides for itself.
         if !is_live
             || is_heard
             || is_excused
-            || !self.has_leader_lease()
+            || !is_followed
             || !self.liveness.lock().begin_fencing(broker_id, incarnation, now)
         {
             return;
@@ -393,13 +428,16 @@ impl ActiveController {
         membership.membership().learner_ids().filter(caught_up).collect()
     }
 
-    /// Makes learners that have caught up voters.
-    async fn add_voters(&self) {
+    /// Makes learners that have caught up voters, and moves votes.
+    fn adjust_voters(&self, term: u64) {
+        let membership = self.leadership.membership();
         let [voters] = &self.leadership.voters()[..] else {
-            // A change is under way.
+            // A change takes two entries, and openraft writes the second only if it wrote the first.
+            if membership.log_id().is_some_and(|began| began.leader_id.term < term) {
+                self.change_voters(ChangeMembers::AddVoterIds(BTreeSet::new()));
+            }
             return;
         };
-        let membership = self.leadership.membership();
         if membership.membership().nodes().count() <= voters.len() {
             return;
         }

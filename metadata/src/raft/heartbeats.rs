@@ -52,6 +52,8 @@ pub(super) struct Heartbeats {
     pub(super) journal_writing: Arc<Stopwatch>,
     /// How long its last write had taken when this task last checked.
     pub(super) write_age: Duration,
+    /// Since when this broker refuses clients although it hears the leader, and is not fenced.
+    pub(super) useless_since: Option<Duration>,
     /// A broker has no disk space for larger metadata.
     pub(super) cluster_is_full: Arc<AtomicBool>,
 }
@@ -75,7 +77,10 @@ impl Heartbeats {
             if self.is_disk_stalled() || self.contact.is_withdrawn() {
                 self.request_takeover().await;
             } else {
-                let answered = match leader {
+                // With a slow disk, a new leader would otherwise hear nothing, and step down.
+                let newest = self.contact.newest_leader();
+                let leader = newest.filter(|it| it.term >= self.leadership.term()).or(leader);
+                let answered = match leader.filter(|_| !self.awaits_fencing()) {
                     Some(leader) => self.send_heartbeat(leader.node_id).await,
                     None => true,
                 };
@@ -125,6 +130,20 @@ impl Heartbeats {
         let age = self.journal_writing.elapsed(self.contact.now());
         let before = std::mem::replace(&mut self.write_age, age);
         age >= self.session && before >= self.session / 2
+    }
+
+    /// Over a very slow link, heartbeats arrive and their answers come too late. This broker then
+    /// refuses its clients, and nobody takes over unless it sends no heartbeats for a session.
+    fn awaits_fencing(&mut self) -> bool {
+        let now = self.contact.now();
+        let is_useless = self.contact.is_isolated()
+            && !self.contact.is_recent()
+            && self.contact.has_heard_leader(2 * self.session)
+            && self.queue.published.topology().is_live(self.queue.broker_id, None);
+        // It tries again after the pause, in case that the leader could not fence it.
+        let since = self.useless_since.filter(|since| now < *since + 3 * self.session);
+        self.useless_since = is_useless.then(|| since.unwrap_or(now));
+        self.useless_since.is_some_and(|since| now >= since + self.session)
     }
 
     /// Tells all members that this broker cannot write, until one answers that the broker is

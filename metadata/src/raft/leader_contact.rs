@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use strandline_protocol::clock::Clock;
 use tokio::sync::{Notify, watch};
 
-use super::leadership::Leadership;
+use super::leadership::{Leader, Leadership};
 use crate::options::ClusterOptions;
 
 /// How long heartbeats and the leader's lease are valid.
@@ -77,6 +77,7 @@ pub(crate) struct LeaderContact {
     acknowledged: Mutex<HashMap<u64, Duration>>,
     /// When the last AppendEntries request came, in microseconds of the monotonic clock.
     heard_leader: AtomicU64,
+    newest_leader: Mutex<Option<Leader>>,
     /// When this node last had a reason to expect a new leader, in microseconds of the monotonic clock.
     expected_leader: AtomicU64,
     /// Another voter would be a better leader.
@@ -97,7 +98,9 @@ pub(crate) struct LeaderContact {
     withdrawn: AtomicBool,
     /// Other brokers may have taken over, and cannot tell this one.
     isolated: AtomicBool,
-    /// Either of those two, which only the metadata thread changes.
+    /// This broker has asked to be set aside, and its image does not show that yet.
+    stepping_aside: AtomicBool,
+    /// Any of those three.
     refuses_clients: watch::Sender<bool>,
 }
 
@@ -114,6 +117,7 @@ impl LeaderContact {
             resigned_until: AtomicU64::new(0),
             acknowledged: Mutex::default(),
             heard_leader: AtomicU64::new(0),
+            newest_leader: Mutex::default(),
             expected_leader: AtomicU64::new(0),
             defers_to_others: AtomicBool::new(false),
             candidate_term: AtomicU64::new(0),
@@ -125,6 +129,7 @@ impl LeaderContact {
             fenced_by_disk_stall: AtomicBool::new(false),
             withdrawn: AtomicBool::new(false),
             isolated: AtomicBool::new(false),
+            stepping_aside: AtomicBool::new(false),
             refuses_clients: watch::Sender::new(false),
         }
     }
@@ -264,12 +269,21 @@ impl LeaderContact {
         self.publish_refusal();
     }
 
-    fn publish_refusal(&self) {
-        let refuses = self.is_fenced_by_disk_stall() || self.is_isolated();
-        self.refuses_clients.send_if_modified(|old| std::mem::replace(old, refuses) != refuses);
+    pub(crate) fn set_stepping_aside(&self, is_stepping_aside: bool) {
+        self.stepping_aside.store(is_stepping_aside, Ordering::Relaxed);
+        self.publish_refusal();
     }
 
-    /// True while this broker is isolated, or fenced because its disk stalls.
+    fn publish_refusal(&self) {
+        self.refuses_clients.send_if_modified(|old| {
+            let refuses = self.is_fenced_by_disk_stall()
+                || self.is_isolated()
+                || self.stepping_aside.load(Ordering::Relaxed);
+            std::mem::replace(old, refuses) != refuses
+        });
+    }
+
+    /// True while this broker is isolated, steps aside, or is fenced because its disk stalls.
     pub(crate) fn refuses_clients(&self) -> watch::Receiver<bool> {
         self.refuses_clients.subscribe()
     }
@@ -281,11 +295,18 @@ impl LeaderContact {
         self.leader_end.send_if_modified(|end| end.take().is_some());
     }
 
-    /// A request of the leader of `term` has come. The last ones of a dead leader may come after the news of its end.
-    pub(crate) fn hear_leader_of(&self, term: u64) {
-        if term > self.ended_term.load(Ordering::Relaxed) {
+    /// A request of this leader has come. The last ones of a dead leader may come after the news of its end.
+    pub(crate) fn hear_leader_of(&self, leader: Leader) {
+        if leader.term > self.ended_term.load(Ordering::Relaxed) {
             self.hear_leader();
+            let mut newest = self.newest_leader.lock();
+            *newest = Some(newest.filter(|it| it.term > leader.term).unwrap_or(leader));
         }
+    }
+
+    /// The leader of the highest term that has sent a request. Raft names it only when that is on disk.
+    pub(crate) fn newest_leader(&self) -> Option<Leader> {
+        *self.newest_leader.lock()
     }
 
     /// This node has granted its vote, or asked for votes: there may be a new leader soon.
@@ -319,6 +340,11 @@ impl LeaderContact {
 
     pub(crate) fn leader_silence(&self) -> Duration {
         self.now().saturating_sub(self.last_sign_of_leader())
+    }
+
+    /// Whether a request of the leader has come within this time.
+    pub(crate) fn has_heard_leader(&self, within: Duration) -> bool {
+        micros(self.now()) <= self.heard_leader.load(Ordering::Relaxed) + micros(within)
     }
 
     /// The port of the leader is closed. That adds nothing to an end that is certain.

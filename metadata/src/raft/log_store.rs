@@ -54,6 +54,14 @@ impl LogGauge {
         self.log.upgrade().map_or(0, |log| log.read().size_bytes())
     }
 
+    /// The id of an entry, `None` if the log lacks it or cannot be read.
+    pub(super) fn id_at(&self, index: u64) -> Option<LogId> {
+        let log = self.log.upgrade()?;
+        let log = log.read();
+        let (id, _) = log.read(index, index + 1).next()?.ok()?;
+        Some(convert::log_id(id))
+    }
+
     /// Flushes done with `fdatasync` since the start.
     pub(crate) fn flushes(&self) -> u64 {
         self.log.upgrade().map_or(0, |log| log.read().flushes())

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
+use super::other_history::HistoryCheck;
 use futures::future::{FutureExt as _, OptionFuture};
 use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
@@ -279,7 +280,7 @@ impl Parts {
         );
         trigger.is_full = Arc::clone(&shared.space.is_full_here);
         let (trigger, space) = (Arc::new(Mutex::new(trigger)), shared.space.clone());
-        let log_erasures = log_erasure::start(&raft, log, &snapshots, &trigger, &published);
+        let log_erasures = log_erasure::start(&raft, log.clone(), &snapshots, &trigger, &published);
         let member = bootstrap::member(cluster.as_ref(), directory_id);
         let is_rejoining = join_or_initialize(&raft, node_id, &member, cluster.as_ref()).await?;
         let contact = Arc::clone(&shared.contact);
@@ -289,6 +290,7 @@ impl Parts {
                 own: node_id,
                 writer: writer.clone(),
                 leadership: leadership.clone(),
+                history: HistoryCheck::new(log.gauge(), snapshots.directory()),
                 snapshots,
                 trigger: Arc::clone(&trigger),
                 cluster_is_full: Arc::clone(&shared.space.is_full_in_cluster),
@@ -324,6 +326,7 @@ struct ClusterTasks {
     own: u64,
     writer: EntryWriter,
     leadership: Leadership,
+    history: HistoryCheck,
     snapshots: Arc<SnapshotStore>,
     trigger: Arc<Mutex<SnapshotTrigger>>,
     cluster_is_full: Arc<AtomicBool>,
@@ -387,6 +390,7 @@ impl ClusterTasks {
             controller: Arc::clone(&controller),
             contact: Arc::clone(&shared.contact),
             lease: cluster.timers.election(self.own).1,
+            history: Arc::new(self.history),
             snapshots: self.snapshots,
             last_error: Arc::default(),
         };
@@ -415,6 +419,7 @@ impl ClusterTasks {
             journal_sequence: shared.journal_sequence,
             journal_writing: shared.journal_writing,
             write_age: Duration::ZERO,
+            useless_since: None,
             cluster_is_full: self.cluster_is_full,
         };
         spawn_owned(heartbeats.run());

@@ -17,6 +17,7 @@ use super::convert;
 use super::directory;
 use super::log_store::LogStore;
 use super::types::{LogId, Member, Membership, Vote};
+use crate::SimulatedLog;
 use crate::apply::Image;
 use crate::controller::skip_schema_ids;
 use crate::directory_lock::DirectoryLock;
@@ -243,6 +244,7 @@ impl RestoredMetadata {
         dir: &Path,
         broker: RestoredBy,
         offsets: &HashMap<TopicPartition, RestoredOffsets>,
+        simulated_log: Option<&SimulatedLog>,
     ) -> Result<(), MetadataError> {
         let lives = (broker.life - self.life()).max(1);
         self.take_over(broker);
@@ -272,7 +274,10 @@ impl RestoredMetadata {
         let (snapshots, _) =
             SnapshotStore::open(&dir.join("snapshots"), AvailableSpace::default()).map_err(io)?;
         snapshots.save(&capture).map_err(io)?;
-        let (mut log, _) = LogStore::open(&dir.join("log"), CHUNK_BYTES).map_err(io)?;
+        let mut log = match simulated_log {
+            Some(log) => LogStore::new(log.open(CHUNK_BYTES)),
+            None => LogStore::open(&dir.join("log"), CHUNK_BYTES).map_err(io)?.0,
+        };
         let Some(last) = last else {
             return Ok(());
         };

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::raft::AppendEntriesRequest;
+use openraft::LeaderId;
 use parking_lot::Mutex;
-use strandline_supervisor::host::spawn_blocking;
+use strandline_supervisor::host::file_io;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Service, Stream};
 use tokio::sync::mpsc;
@@ -15,11 +15,11 @@ use tokio::time::timeout;
 use super::active_controller::ActiveController;
 use super::campaign::pre_vote;
 use super::leader_contact::LeaderContact;
+use super::leadership::Leader;
 use super::messages::{self, Request};
-use super::other_history;
+use super::other_history::HistoryCheck;
 use super::state_machine;
-use super::types::{Raft, TypeConfig};
-use crate::fatal::fatal;
+use super::types::Raft;
 use crate::records::*;
 use crate::snapshot::SnapshotStore;
 
@@ -39,6 +39,7 @@ pub(super) struct PeerService {
     /// How long this node refuses votes after it has heard the leader.
     pub(super) lease: Duration,
     pub(super) snapshots: Arc<SnapshotStore>,
+    pub(super) history: Arc<HistoryCheck>,
     /// The last error that was logged.
     pub(super) last_error: Arc<Mutex<String>>,
 }
@@ -106,8 +107,11 @@ impl PeerService {
             Request::AppendRequest(request) => {
                 let request = messages::append_entries(request);
                 let request = request.map_err(|error| LinkError::Frame(error.to_string()))?;
-                self.exit_if_histories_differ(&request);
-                self.contact.hear_leader_of(request.vote.leader_id.term);
+                if !self.history.admits_entries(&self.raft, &request) {
+                    return Ok(None);
+                }
+                let LeaderId { term, node_id } = request.vote.leader_id;
+                self.contact.hear_leader_of(Leader { node_id, term });
                 let Ok(response) = self.raft.append_entries(request).await else {
                     return Ok(None);
                 };
@@ -137,34 +141,13 @@ impl PeerService {
         Ok(Some(answer))
     }
 
-    /// A leader has every committed entry, unless a majority has started from older copies of its
-    /// disks. Raft does not expect that, and this node may then have the only copy of newer data.
-    fn exit_if_histories_differ(&self, request: &AppendEntriesRequest<TypeConfig>) {
-        let metrics = self.raft.metrics();
-        let (vote, applied, last_index) = {
-            let now = metrics.borrow();
-            (now.vote, now.last_applied, now.last_log_index.unwrap_or(0))
-        };
-        let Some(applied) = applied.filter(|_| request.vote >= vote) else { return };
-        let mut ids = request.prev_log_id.iter().chain(request.entries.iter().map(|it| &it.log_id));
-        if let Some(id) = ids.find(|id| id.index <= applied.index && **id > applied) {
-            let dir = self.snapshots.directory();
-            if let Err(error) = other_history::note(dir, last_index, id.leader_id.term) {
-                tracing::error!(%error, "cannot note that the histories differ");
-            }
-            let advice = format!(
-                "they lack the committed entries from {} on, so they have started from older copies of \
-                 their disks. Keep this data directory. To continue with its newer history, stop all \
-                 brokers, and run `strandline cluster recover` on this one",
-                id.index
-            );
-            fatal("the other brokers have another history of the metadata", &advice);
-        }
-    }
-
-    /// Answers a candidate or a pre-vote. `None` if the group has stopped.
+    /// Answers a candidate or a pre-vote. `None` if the group has stopped, or the candidate has
+    /// another history.
     async fn vote(&self, request: &VoteRequest) -> Option<VoteAnswer> {
         let request = messages::request_vote(request);
+        if self.history.is_other(request.vote.leader_id.node_id) {
+            return None;
+        }
         self.contact.hear_candidate(request.vote.leader_id.term);
         let mut has_leader = self.has_leader().await?;
         // The candidate may have heard of the leader's end a moment before this node. A refusal
@@ -221,7 +204,7 @@ impl PeerService {
         }
         let bytes = offer.bytes.unsigned_abs();
         let snapshots = Arc::clone(&self.snapshots);
-        let file = blocking(move || snapshots.receive()).await.map_err(failed)?;
+        let file = file_io(move || snapshots.receive()).await.map_err(failed)?;
         let file = Arc::new(file);
         let mut at = 0;
         while at < bytes {
@@ -230,7 +213,7 @@ impl PeerService {
             if length == 0 || at + length > bytes {
                 return Err(broken());
             }
-            let written = blocking(move || {
+            let written = file_io(move || {
                 use std::os::unix::fs::FileExt as _;
                 file.write_all_at(&chunk, at)
             });
@@ -238,7 +221,7 @@ impl PeerService {
             at += length;
         }
         let snapshots = Arc::clone(&self.snapshots);
-        let stored = blocking(move || snapshots.received(&file, bytes)).await.map_err(failed)?;
+        let stored = file_io(move || snapshots.received(&file, bytes)).await.map_err(failed)?;
         let vote = messages::vote(&offer.vote);
         let snapshot = state_machine::snapshot(stored);
         let response = match self.raft.install_full_snapshot(vote, snapshot).await {
@@ -254,9 +237,3 @@ impl PeerService {
 }
 
 type RaftFatal = openraft::error::Fatal<u64>;
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> std::io::Result<T> + Send + 'static,
-) -> std::io::Result<T> {
-    spawn_blocking(work).await.map_err(std::io::Error::other)?
-}

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use strandline_protocol::sabotage::{self, Sabotage};
 use tokio::sync::Notify;
 
 use super::leadership::Leadership;
@@ -52,8 +53,7 @@ impl VoteFilter {
 
     /// Waits until the vote of `member`, whose log ends at `last`, counts. The caller has a time limit.
     pub(super) async fn wait_until_valid(&self, vote: &Vote, member: u64, last: u64) {
-        #[cfg(feature = "sabotage")]
-        if crate::sabotage::is_on(crate::sabotage::Sabotage::NoVoteFilter) {
+        if sabotage::is_on(Sabotage::NoVoteFilter) {
             return;
         }
         let is_older = last < self.last_known_index(member);

@@ -37,6 +37,7 @@ impl AvailableSpace {
 
 impl Default for AvailableSpace {
     /// Asks the file system.
+    #[expect(clippy::disallowed_methods, reason = "a simulation replaces this function")]
     fn default() -> Self {
         Self::new(|dir| {
             let space = rustix::fs::statvfs(dir)?;

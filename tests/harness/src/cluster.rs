@@ -188,6 +188,26 @@ impl Cluster {
         Ok(rustix::process::kill_process(self.pid(node)?, signal)?)
     }
 
+    /// Delays each write of a broker to its disk, until the returned process is stopped.
+    ///
+    /// # Errors
+    /// When the broker is dead, or `strace` cannot be started.
+    pub fn slow_disk(&self, node: i32, delay: Duration) -> Result<Process> {
+        let calls = "pwrite64,pwritev,pwritev2,fdatasync,fsync";
+        let strace = Cmd::new(tools::strace()?)
+            .args([
+                "-f",
+                "-qq",
+                "-o",
+                "/dev/null",
+                "-p",
+                &self.pid(node)?.as_raw_nonzero().to_string(),
+            ])
+            .args(["-e", &format!("trace={calls}")])
+            .args(["-e", &format!("inject={calls}:delay_enter={}", delay.as_micros())]);
+        Process::start("strace", strace)
+    }
+
     pub(crate) fn pid(&self, node: i32) -> Result<Pid> {
         let again = self.again.get(&node).map(|process| process.pid().cast_signed());
         let pid = again.or_else(|| self.pids.get(&node).copied());

@@ -273,8 +273,12 @@ impl Node {
         if truncates.map_err(|error| format!("I7: broker {}: {error}", self.id))? {
             let (Resumption::TruncateTo(end) | Resumption::RestartAt(end)) = resumption;
             let is_new = matches!(resumption, Resumption::RestartAt(_));
-            self.truncation =
-                self.replica.begin_truncation(session, end).map(|truncation| (truncation, is_new));
+            self.truncation = self
+                .replica
+                .begin_truncation(session, end)
+                .ok()
+                .flatten()
+                .map(|truncation| (truncation, is_new));
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::suite::{Class, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "simulation",
-    about: "the metadata group under random faults, in virtual time",
+    about: "whole clusters under random faults, in virtual time",
     when: When::Always,
     class: Class::Cpu,
     budget_seconds: 120,
@@ -19,12 +19,16 @@ pub(crate) const SUITE: Suite = Suite {
 
 fn run(run: &mut Run) -> Result<()> {
     let tests = [
-        ("the_metadata_survives_random_faults", run.amount(70_u32, 2_000)),
-        ("a_seed_repeats_its_history_exactly", run.amount(5, 200)),
+        ("the_metadata_survives_random_faults", run.amount(20_u32, 2_000)),
+        ("a_seed_repeats_its_history_exactly", run.amount(2, 200)),
+        ("whole_nodes_survive_random_faults", run.amount(35, 400)),
+        ("a_seed_repeats_its_history_of_whole_nodes_exactly", run.amount(3, 100)),
+        ("random_seeds_find_every_sabotage", run.amount(0, 1)),
     ];
-    for (test, seeds) in tests {
+    for (test, seeds) in tests.into_iter().filter(|(_, seeds)| *seeds > 0) {
         let finished = cargo()
             .args(["test", "--profile", "ci", "--workspace", "--test", "simulation", test])
+            .args(["--", "--include-ignored"])
             .env("STRANDLINE_TEST_SEED", run.seed().to_string())
             .env("STRANDLINE_SEEDS", seeds.to_string())
             .finish()?;

@@ -1,14 +1,17 @@
 //! `stall`: the disk of one of three brokers finishes no write for a while, as a volume in a cloud may. Producers go on
 //! with the others within seconds, the broker says why it serves nobody, and it comes back by itself.
+//! Then one disk is only slow, and another broker dies meanwhile.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::command::Cmd;
 use strandline_harness::http;
+use strandline_harness::wait::wait_until;
 
 use super::crash::image::Image;
 use crate::shared::witnesses::{Witnesses, pause};
@@ -16,10 +19,10 @@ use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "stall",
-    about: "the disk of a leader, a follower and the metadata's leader hangs: others take over",
+    about: "the disk of a leader, a follower and the metadata's leader hangs, or is slow: others take over",
     when: When::Always,
     class: Class::Timed,
-    budget_seconds: 70,
+    budget_seconds: 130,
     needs: &[Need::Root, Need::Ext4, Need::Java, Need::Python],
     inputs: &[],
     run,
@@ -93,6 +96,8 @@ fn run(run: &mut Run) -> Result<()> {
             break;
         }
     }
+    let outcome = slow_disk(&mut cluster, &witnesses);
+    run.check("a slow disk is set aside, and another broker is killed", outcome);
     witnesses.judge(run)?;
     run.check("clean stop", cluster.stop());
     Ok(())
@@ -120,6 +125,27 @@ fn stall(
         pause(20);
     }
     cluster.wait_for_live(NODES.len())?;
+    cluster.wait_for_sync()
+}
+
+fn slow_disk(cluster: &mut Cluster, witnesses: &Witnesses) -> Result<()> {
+    let slow = cluster.controller()?;
+    let others: Vec<i32> = NODES.into_iter().filter(|node| *node != slow).collect();
+    let mut delay = cluster.slow_disk(slow, Duration::from_millis(500))?;
+    let is_aside = |cluster: &Cluster| {
+        let health: Value = serde_json::from_str(&cluster.admin(others[0], "/v1/health")?)?;
+        let mut findings = health["findings"].as_array().context("no findings")?.iter();
+        Ok(findings.any(|finding| finding["subject"] == format!("slow_disk {slow}")))
+    };
+    wait_until("it is set aside", PATIENCE, || is_aside(cluster))?;
+    wait_until("it is not the controller", PATIENCE, || Ok(cluster.controller()? != slow))?;
+    witnesses.wait_for_all_partitions(PATIENCE)?;
+    cluster.kill(others[1])?;
+    pause(100);
+    witnesses.wait_for_all_partitions(PATIENCE).context("it does not return")?;
+    delay.stop(PATIENCE)?;
+    cluster.start_again(others[1])?;
+    wait_until("it has recovered", 2 * PATIENCE, || Ok(!is_aside(cluster)?))?;
     cluster.wait_for_sync()
 }
 

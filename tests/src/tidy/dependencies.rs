@@ -59,6 +59,7 @@ const OTHER_MEMBERS: &[&str] = &[
     "strandline-features",
     "strandline-harness",
     "strandline-metadata-fixture",
+    "strandline-reference",
     "strandline-seeds",
     "strandline-table-writer",
     "strandline-tests",

@@ -1,7 +1,6 @@
 //! Builds a tail object, and opens its ranges.
 
 use std::sync::mpsc;
-use std::time::Instant;
 
 use bytes::Bytes;
 use object_store::PutPayload;
@@ -9,6 +8,8 @@ use object_store::path::Path;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::batch_headers;
+use strandline_supervisor::host::{spawn_blocking, spawn_thread};
+use tokio::time::Instant;
 
 use crate::checksum::{Crc32c, crc32c};
 use crate::error::TierError;
@@ -63,7 +64,7 @@ impl TailObject {
             originals.iter().try_for_each(|batches| sender.send(compress(&mut zstd, batches)).ok())
         };
         // Without a thread, the channel is closed and nothing is compressed.
-        drop(std::thread::Builder::new().name("compress".to_owned()).spawn(compress_all));
+        drop(spawn_thread("compress", move || _ = compress_all()));
         for (range, stored) in &mut self.ranges {
             match frames.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
                 Ok(Some(frame)) => {
@@ -144,7 +145,7 @@ impl TailRange {
             Ok(length @ ..=ORIGINAL_BYTES_MAX) => length,
             _ => return Err(corrupt("it has an invalid length")),
         };
-        let decoding = tokio::task::spawn_blocking(move || zstd::bulk::decompress(&stored, length));
+        let decoding = spawn_blocking(move || zstd::bulk::decompress(&stored, length));
         let batches = decoding.await.map_err(|_| TierError::Closed)?.ok();
         let batches = batches.filter(|batches| batches.len() == length);
         batches.map(Bytes::from).ok_or_else(|| corrupt("batches cannot be decompressed"))

@@ -15,6 +15,7 @@ use std::path::PathBuf;
 use async_trait::async_trait;
 use bytes::Bytes;
 use strandline_protocol::Uuid;
+use strandline_supervisor::host::spawn_blocking;
 
 pub use foyer_cache::{FoyerChunkCache, remove_if_larger};
 
@@ -80,5 +81,5 @@ pub async fn remove_directory(dir: PathBuf) -> std::io::Result<()> {
         let _ = std::fs::remove_dir(&dir);
         Ok(())
     };
-    tokio::task::spawn_blocking(remove).await?
+    spawn_blocking(remove).await?
 }

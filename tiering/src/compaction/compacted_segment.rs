@@ -1,11 +1,11 @@
 //! A compacted object, streamed to the uploader while it is produced.
 
 use bytes::Bytes;
-use parking_lot::Mutex;
-use tokio::sync::mpsc;
+use futures::future::BoxFuture;
+use tokio::sync::{Mutex, mpsc};
 
 use crate::format::SegmentEntry;
-use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
+use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource, SourceBatches};
 
 /// Batches that wait for the upload.
 const WAITING_MAX: usize = 4;
@@ -29,14 +29,15 @@ pub(crate) struct Sources {
 /// Batches as they are compacted.
 pub(crate) struct CompactedSegment {
     sources: Sources,
-    pieces: Mutex<mpsc::Receiver<Piece>>,
+    /// `None` after the end.
+    pieces: Mutex<Option<mpsc::Receiver<Piece>>>,
 }
 
 impl CompactedSegment {
     /// The segment, and where its batches are sent.
     pub(crate) fn new(sources: Sources) -> (Self, mpsc::Sender<Piece>) {
         let (sender, pieces) = mpsc::channel(WAITING_MAX);
-        (Self { sources, pieces: Mutex::new(pieces) }, sender)
+        (Self { sources, pieces: Mutex::new(Some(pieces)) }, sender)
     }
 }
 
@@ -70,20 +71,25 @@ impl SegmentSource for CompactedSegment {
         self.sources.entries.last()
     }
 
-    fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_> {
-        let mut is_over = false;
-        Box::new(std::iter::from_fn(move || {
-            if is_over {
-                return None;
+    fn batches(&self) -> SourceBatches {
+        Box::new(std::iter::empty())
+    }
+
+    fn more_batches(&self) -> BoxFuture<'_, Option<SourceBatches>> {
+        Box::pin(async {
+            let (mut pieces, mut arrived) = (self.pieces.lock().await, Vec::new());
+            pieces.as_mut()?.recv_many(&mut arrived, WAITING_MAX).await;
+            if arrived.is_empty() {
+                let error = Err("its compaction stopped early".to_owned());
+                return Some(Box::new(std::iter::once(error)) as _);
             }
-            match self.pieces.lock().blocking_recv() {
-                Some(Piece::Batch(batch)) => Some(Ok(batch)),
-                Some(Piece::End) => None,
-                None => {
-                    is_over = true;
-                    Some(Err("its compaction stopped early".to_owned()))
-                }
+            if matches!(arrived.last(), Some(Piece::End)) {
+                *pieces = None;
             }
-        }))
+            Some(Box::new(arrived.into_iter().filter_map(|piece| match piece {
+                Piece::Batch(batch) => Some(Ok(batch)),
+                Piece::End => None,
+            })) as _)
+        })
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt as _, stream};
 use strandline_protocol::Uuid;
+use strandline_supervisor::host::spawn_blocking;
 
 use super::plan::{merges, size};
 use crate::compaction::Swapper;
@@ -13,7 +14,7 @@ use crate::format::SegmentEntry;
 use crate::manifest::Swap;
 use crate::object::{Merged, ObjectHandle};
 use crate::read::load_whole;
-use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource};
+use crate::segment_source::{EpochStart, ProducersAtEnd, SegmentSource, SourceBatches};
 use crate::uploader::Rewrite;
 
 const CONCURRENT_READS: usize = 16;
@@ -67,7 +68,7 @@ pub(crate) async fn rewrite(
     let log_start = if is_first { manifest.log_start_offset } else { 0 };
     let (base_offset, merged) = parts_from(&objects, log_start);
     let join = move || Joined::new(objects, producers);
-    let joined = match tokio::task::spawn_blocking(join).await.map_err(|_| TierError::Closed)? {
+    let joined = match spawn_blocking(join).await.map_err(|_| TierError::Closed)? {
         Ok(joined) => Arc::new(joined),
         Err(damaged) => return Ok(MergeOutcome::Unfit(damaged)),
     };
@@ -183,7 +184,7 @@ impl SegmentSource for Joined {
         Ok(self.producers.clone())
     }
 
-    fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_> {
-        Box::new(self.batches.iter().cloned().map(Ok))
+    fn batches(&self) -> SourceBatches {
+        Box::new(self.batches.clone().into_iter().map(Ok))
     }
 }

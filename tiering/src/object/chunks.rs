@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use object_store::ObjectStore;
 use object_store::path::Path;
+use strandline_supervisor::host::spawn_blocking;
 
 use super::Footer;
 use crate::cache::Chunk;
@@ -95,7 +96,7 @@ impl ObjectHandle {
         let stored = stored.unwrap_or_default();
         // It takes milliseconds, for which a request on the same thread must not wait.
         let decode = move || chunks.map(|chunk| object.chunk_in(chunk, &stored, from)).collect();
-        tokio::task::spawn_blocking(decode).await.map_err(|_| TierError::Closed)?
+        spawn_blocking(decode).await.map_err(|_| TierError::Closed)?
     }
 
     fn blocks_of(&self, chunks: &Range<u32>) -> Range<usize> {

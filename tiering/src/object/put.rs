@@ -6,12 +6,14 @@ use bytes::Bytes;
 use futures::TryFutureExt;
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutMultipartOptions, PutPayload};
-use tokio::sync::mpsc;
+use strandline_protocol::sabotage::{self, Sabotage};
+use strandline_supervisor::host::spawn_blocking;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::builder::{BuiltObject, ObjectBuilder, ObjectIdentity, SegmentFacts};
 use super::requests::{RequestLimits, Requests};
 use crate::error::TierError;
-use crate::segment_source::SegmentSource;
+use crate::segment_source::{SegmentSource, SourceBatches};
 use crate::store::classify::classify;
 
 /// Uploads the batches of a segment and everything that comes after them.
@@ -35,20 +37,18 @@ pub(crate) async fn put_object(
         Some(builders) => Arc::clone(builders).acquire_owned().await.ok(),
         None => None,
     };
-    let reading = tokio::task::spawn_blocking(move || {
-        let _turn = turn;
-        read_source(source.as_ref(), identity, part_bytes, &sender)
-    });
-    let written = if single {
-        put_single(store, &key, &mut parts).await
-    } else {
-        put_parts(store, &key, &mut parts, limits).await
+    let reading = read_source(source, identity, part_bytes, turn, sender);
+    let writing = async move {
+        match single {
+            true => put_single(store, &key, &mut parts).await,
+            false => put_parts(store, &key, &mut parts, limits).await,
+        }
     };
-    drop(parts);
-    let built = reading.await.map_err(|_| TierError::Closed)?;
+    let (built, written) = tokio::join!(Box::pin(reading), writing);
     // A failure of the store ends the reader with `Closed`; the store's error says more.
     match (written, built) {
         (Ok(()), Ok(built)) => Ok(built),
+        (Err(_), Ok(built)) if sabotage::is_on(Sabotage::UnverifiedUpload) => Ok(built),
         (Err(error), Err(TierError::Closed) | Ok(_)) => Err(error),
         (_, Err(error)) => Err(error),
     }
@@ -61,42 +61,112 @@ struct Part {
     last: bool,
 }
 
-fn read_source(
-    source: &dyn SegmentSource,
+/// Builds the object in steps on blocking threads, none of which waits for the store.
+async fn read_source(
+    source: Arc<dyn SegmentSource>,
     identity: ObjectIdentity,
     part_bytes: usize,
-    parts: &mpsc::Sender<Part>,
+    turn: Option<OwnedSemaphorePermit>,
+    parts: mpsc::Sender<Part>,
 ) -> Result<BuiltObject, TierError> {
-    let base_offset = source.base_offset();
-    let unreadable = |reason| TierError::Source { base_offset, reason };
-    let facts = SegmentFacts {
-        size_bytes: source.size_bytes(),
-        leader_epochs: source.leader_epochs(),
-        producers: source.producers().map_err(unreadable)?,
-    };
-    let mut builder = ObjectBuilder::new(identity, facts);
-    let (mut pieces, mut gathered) = (Vec::new(), 0);
-    let mut add = |mut bytes: Bytes| {
-        while gathered + bytes.len() > part_bytes {
-            pieces.extend((gathered < part_bytes).then(|| bytes.split_to(part_bytes - gathered)));
-            let full = Part { pieces: std::mem::take(&mut pieces), last: false };
-            parts.blocking_send(full).map_err(|_| TierError::Closed)?;
-            gathered = 0;
+    let send =
+        async |pieces, last| parts.send(Part { pieces, last }).await.map_err(|_| TierError::Closed);
+    let shared = Arc::clone(&source);
+    let mut assembly = step(move || Assembly::begin(&*shared, identity, part_bytes, turn)).await?;
+    let mut next = Some(source.batches());
+    while let Some(batches) = next {
+        (assembly, next) = step(move || assembly.fill_part(batches)).await?;
+        for pieces in std::mem::take(&mut assembly.parts.full) {
+            send(pieces, false).await?;
         }
-        gathered += bytes.len();
-        pieces.extend((!bytes.is_empty()).then_some(bytes));
-        Ok::<_, TierError>(())
-    };
-    let mut stored = Vec::new();
-    for batches in source.batches() {
-        builder.push(batches.map_err(unreadable)?, &mut stored)?;
-        stored.drain(..).try_for_each(&mut add)?;
+        if next.is_none() {
+            next = source.more_batches().await;
+        }
     }
-    let built = builder.finish(&mut stored)?;
-    // The footer is split too: Cloudflare R2 rejects a last part that is larger than the others.
-    stored.iter().chain(&built.end).cloned().try_for_each(add)?;
-    parts.blocking_send(Part { pieces, last: true }).map_err(|_| TierError::Closed)?;
-    Ok(built)
+    let (built, Parts { full, last, .. }) = step(move || assembly.finish()).await?;
+    for pieces in full {
+        send(pieces, false).await?;
+    }
+    send(last, true).await.map(|()| built)
+}
+
+async fn step<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, TierError> + Send + 'static,
+) -> Result<T, TierError> {
+    spawn_blocking(work).await.map_err(|_| TierError::Closed)?
+}
+
+/// An object that is being built.
+struct Assembly {
+    builder: ObjectBuilder,
+    parts: Parts,
+    base_offset: i64,
+    _turn: Option<OwnedSemaphorePermit>,
+}
+
+impl Assembly {
+    fn begin(
+        source: &dyn SegmentSource,
+        identity: ObjectIdentity,
+        part_bytes: usize,
+        turn: Option<OwnedSemaphorePermit>,
+    ) -> Result<Self, TierError> {
+        let base_offset = source.base_offset();
+        let facts = SegmentFacts {
+            size_bytes: source.size_bytes(),
+            leader_epochs: source.leader_epochs(),
+            producers: source.producers().map_err(unreadable(base_offset))?,
+        };
+        let parts = Parts { part_bytes, full: Vec::new(), last: Vec::new(), last_bytes: 0 };
+        Ok(Self { builder: ObjectBuilder::new(identity, facts), parts, base_offset, _turn: turn })
+    }
+
+    /// Adds batches until a part is full, and returns the others.
+    fn fill_part(
+        mut self,
+        mut batches: SourceBatches,
+    ) -> Result<(Self, Option<SourceBatches>), TierError> {
+        let mut stored = Vec::new();
+        while self.parts.full.is_empty() {
+            let Some(next) = batches.next() else { return Ok((self, None)) };
+            self.builder.push(next.map_err(unreadable(self.base_offset))?, &mut stored)?;
+            stored.drain(..).for_each(|bytes| self.parts.add(bytes));
+        }
+        Ok((self, Some(batches)))
+    }
+
+    fn finish(mut self) -> Result<(BuiltObject, Parts), TierError> {
+        let mut stored = Vec::new();
+        let built = self.builder.finish(&mut stored)?;
+        // The footer is split too: Cloudflare R2 rejects a last part that is larger than the others.
+        stored.iter().chain(&built.end).for_each(|bytes| self.parts.add(bytes.clone()));
+        Ok((built, self.parts))
+    }
+}
+
+fn unreadable(base_offset: i64) -> impl FnOnce(String) -> TierError {
+    move |reason| TierError::Source { base_offset, reason }
+}
+
+/// The bytes of an object that are not sent yet, cut into parts.
+struct Parts {
+    part_bytes: usize,
+    full: Vec<Vec<Bytes>>,
+    last: Vec<Bytes>,
+    last_bytes: usize,
+}
+
+impl Parts {
+    fn add(&mut self, mut bytes: Bytes) {
+        while self.last_bytes + bytes.len() > self.part_bytes {
+            let room = self.part_bytes - self.last_bytes;
+            self.last.extend((room > 0).then(|| bytes.split_to(room)));
+            self.full.push(std::mem::take(&mut self.last));
+            self.last_bytes = 0;
+        }
+        self.last_bytes += bytes.len();
+        self.last.extend((!bytes.is_empty()).then_some(bytes));
+    }
 }
 
 async fn put_single(

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::spawn_owned;
 use tokio::sync::{OnceCell, Semaphore, oneshot};
 
@@ -471,7 +472,7 @@ impl Get {
         };
         let from = object.stored_range(&(chunk..chunk + 1)).start;
         // It takes a millisecond, for which a request on the same thread must not wait.
-        let decoding = tokio::task::spawn_blocking(move || object.chunk_in(chunk, &stored, from));
+        let decoding = spawn_blocking(move || object.chunk_in(chunk, &stored, from));
         decoding.await.unwrap_or(Err(TierError::Closed))
     }
 

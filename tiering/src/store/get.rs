@@ -13,6 +13,7 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use object_store::path::Path;
 use object_store::{GetOptions, GetResult, GetResultPayload, ObjectStore};
+use strandline_supervisor::host::spawn_blocking;
 
 use super::classify::classify;
 use crate::error::{StoreFault, StoreFaultClass, TierError};
@@ -158,7 +159,7 @@ pub(crate) fn body(
     let pieces = stream::try_unfold((file, start, lengths.into_iter()), |state| async move {
         let (mut file, position, mut lengths) = state;
         let Some(length) = lengths.next() else { return Ok(None) };
-        let read = tokio::task::spawn_blocking(move || {
+        let read = spawn_blocking(move || {
             let mut piece = Vec::with_capacity(length);
             file.seek(SeekFrom::Start(position))?;
             let end = position + (&file).take(length as u64).read_to_end(&mut piece)? as u64;

@@ -8,6 +8,7 @@ use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::prefix::PrefixStore;
 use strandline_protocol::clock::Clock;
+use strandline_supervisor::host::spawn_blocking;
 
 use super::StoreLocation;
 use super::clients::bucket_store;
@@ -79,7 +80,7 @@ async fn open_directory(
 ) -> Result<Arc<dyn ObjectStore>, TierError> {
     let create = options.create_missing;
     let shown = path.display().to_string();
-    let opened = tokio::task::spawn_blocking(move || {
+    let opened = spawn_blocking(move || {
         if create {
             std::fs::create_dir_all(&path)?;
         }

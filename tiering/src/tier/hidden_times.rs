@@ -7,6 +7,7 @@
 use std::ops::Range;
 
 use strandline_protocol::TopicPartition;
+use strandline_supervisor::host::spawn_blocking;
 
 use super::Tier;
 use crate::error::TierError;
@@ -66,7 +67,7 @@ impl Tier {
                     batches.map(|batch| (batch.header().end_offset(), batch.max_timestamp()));
                 ends.reduce(|earlier, later| (later.0, earlier.1.max(later.1)))
             };
-            let scanned = tokio::task::spawn_blocking(scan).await.map_err(|_| TierError::Closed)?;
+            let scanned = spawn_blocking(scan).await.map_err(|_| TierError::Closed)?;
             let Some((end_offset, timestamp)) = scanned else {
                 break;
             };

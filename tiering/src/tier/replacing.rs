@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use strandline_log::Dirtiness;
 use strandline_log::compaction::{Compacted, first_record_offset};
 use strandline_protocol::{TopicPartition, Uuid};
+use strandline_supervisor::host::spawn_blocking;
 use tokio::sync::watch;
 
 use super::Tier;
@@ -193,7 +194,7 @@ impl Tier {
                 break entry.end_offset;
             }
             let search = move || read.iter().find_map(first_record_offset);
-            let found = tokio::task::spawn_blocking(search).await;
+            let found = spawn_blocking(search).await;
             if let Some(first) = found.map_err(|_| TierError::Closed)? {
                 break first;
             }

@@ -132,8 +132,8 @@ impl SegmentSource for Segment {
         Ok(ProducersAtEnd { snapshot, open_transaction_offset: self.open_transaction_offset })
     }
 
-    fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_> {
-        Box::new(self.batches.iter().cloned().map(Ok))
+    fn batches(&self) -> strandline_tiering::SourceBatches {
+        Box::new(self.batches.clone().into_iter().map(Ok))
     }
 }
 

@@ -121,6 +121,7 @@ async fn a_store_that_ignores_conditions_stays_a_problem_although_writes_succeed
 }
 
 /// Starts a server that answers every request with success and an empty listing. Returns its endpoint.
+#[expect(clippy::disallowed_methods, reason = "this test runs in real time")]
 fn accept_everything() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());

@@ -114,6 +114,7 @@ async fn damage_is_found_in_every_range() {
 }
 
 #[tokio::test]
+#[expect(clippy::disallowed_methods, reason = "this test runs in real time")]
 async fn nothing_is_borrowed_after_a_timeout() {
     let (_, segment) = large_segment();
     let gate = Gate::new(Operation::PutPart);

@@ -204,8 +204,8 @@ impl SegmentSource for TestSegment {
         Ok(ProducersAtEnd { snapshot, open_transaction_offset: None })
     }
 
-    fn batches(&self) -> Box<dyn Iterator<Item = Result<Bytes, String>> + Send + '_> {
-        let batches = self.batches.iter().map(|batch| Ok(batch.bytes.clone()));
+    fn batches(&self) -> strandline_tiering::SourceBatches {
+        let batches = self.batches.clone().into_iter().map(|batch| Ok(batch.bytes));
         if self.fail {
             Box::new(batches.chain([Err("the disk is gone".to_owned())]))
         } else {

@@ -10,6 +10,7 @@ use strandline_log::{DiskLevel, Journal, LogError, Purge, PurgeError};
 use strandline_metadata::Topology;
 use strandline_protocol::Uuid;
 use strandline_replica::Partitions;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tables::Tables;
 use strandline_tiering::cache::remove_directory;
 
@@ -62,7 +63,7 @@ impl DataDirectory {
             return Ok(());
         }
         let (journal, index) = (Arc::clone(&self.journal), topology.index);
-        let deleted = tokio::task::spawn_blocking(move || journal.delete_logs(&left, index)).await;
+        let deleted = spawn_blocking(move || journal.delete_logs(&left, index)).await;
         let deleted = deleted.unwrap_or(Err(LogError::Stopped));
         deleted.map_err(|error| format!("cannot delete the logs: {error}"))
     }
@@ -96,7 +97,7 @@ impl DataDirectory {
         let begin = move || {
             failed.map_or_else(|| journal.purge(&topics), |purge| journal.retry_purge(&purge))
         };
-        let purge = tokio::task::spawn_blocking(begin).await.map_err(|error| error.to_string())?;
+        let purge = spawn_blocking(begin).await.map_err(|error| error.to_string())?;
         let purge = last.insert(purge);
         loop {
             match purge.outcome() {

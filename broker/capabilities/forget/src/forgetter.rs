@@ -16,6 +16,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
 use strandline_settings::Settings;
 use strandline_supervisor::Supervisor;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::Link;
 use tokio::sync::Mutex;
 
@@ -149,7 +150,7 @@ impl Forgetter {
         }
         let (mut local, mut stored) = (None, None);
         if let Some(log) = self.parts.journal.log(&tp) {
-            let read = tokio::task::spawn_blocking(move || record_below(&log, start)).await;
+            let read = spawn_blocking(move || record_below(&log, start)).await;
             local = read.ok().and_then(Result::ok).unwrap_or(Some(0));
         }
         if let Some(store) = &self.parts.store {
@@ -217,8 +218,7 @@ impl Forgetter {
         // A replica that ends below it is reset from its leader.
         if (log.log_start_offset() + 1..=log.durable_end_offset()).contains(&start) {
             let log = Arc::clone(log);
-            let _ =
-                tokio::task::spawn_blocking(move || log.set_log_start_offset(start, index)).await;
+            let _ = spawn_blocking(move || log.set_log_start_offset(start, index)).await;
         }
     }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_metrics::Metrics;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{JobSpec, Supervisor};
 use tokio::time::Instant;
 
@@ -55,7 +56,8 @@ impl AlertWatch {
         let file = data_dir.join("last-starts");
         monitor.add(Arc::clone(&watch) as _);
         supervisor.spawn_job(JOB, |job| async move {
-            let (starts, started) = (record_start(&file, now_ms).await, Instant::now());
+            let starts = spawn_blocking(move || record_start(&file, now_ms)).await;
+            let (starts, started) = (starts.unwrap_or_default(), Instant::now());
             let mut counters = VecDeque::<(Instant, [f64; 3])>::new();
             let mut delay = BackupDelay::default();
             loop {
@@ -84,12 +86,12 @@ impl AlertWatch {
 }
 
 /// Returns the last starts, this one included. A file that cannot be used only hides restarts.
-async fn record_start(file: &Path, now_ms: i64) -> Vec<i64> {
-    let text = tokio::fs::read_to_string(file).await.unwrap_or_default();
+fn record_start(file: &Path, now_ms: i64) -> Vec<i64> {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
     let earlier = text.lines().filter_map(|line| line.parse().ok()).filter(|at| *at <= now_ms);
     let starts: Vec<i64> = std::iter::once(now_ms).chain(earlier.take(STARTS_MAX)).collect();
     let lines: Vec<String> = starts.iter().map(ToString::to_string).collect();
-    let _ = tokio::fs::write(file, lines.join("\n")).await;
+    let _ = std::fs::write(file, lines.join("\n"));
     starts
 }
 

@@ -14,6 +14,7 @@ use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::Uuid;
 use strandline_replica::tier::RecoveryPointMeter;
 use strandline_settings::Settings;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_transport::{Json, Lane, Link, LinkError, Rpc, Service};
 
@@ -214,7 +215,7 @@ impl HealthMonitor {
     /// client waits behind it.
     async fn scan<T: Send + 'static>(&self, visit: fn(&Self) -> T) -> T {
         let this = self.clone();
-        match tokio::task::spawn_blocking(move || visit(&this)).await {
+        match spawn_blocking(move || visit(&this)).await {
             Ok(found) => found,
             // After a panic, the process stops.
             Err(_) => std::future::pending().await,

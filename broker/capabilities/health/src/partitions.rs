@@ -45,10 +45,18 @@ pub fn about_partitions(
 
 pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFinding> {
     let (mut leaderless, mut behind) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    // That broker reports it, with the cause.
+    let slow = topology.slow_broker().map(|slow| slow.id).filter(|id| topology.is_live(*id, None));
+    let is_left_out = |it: &PartitionRegistration| {
+        it.isr.len() > 1
+            && slow.is_some_and(|id| it.replicas.contains(&id) && !it.isr.contains(&id))
+    };
     for (tp, partition) in topology.partitions() {
         if partition.leader == NO_BROKER {
             leaderless.entry(remedy(topology, partition)).or_default().push(tp);
-        } else if partition.isr.len() < partition.replication_factor() {
+        } else if partition.isr.len() + usize::from(is_left_out(partition))
+            < partition.replication_factor()
+        {
             behind.push(tp);
         }
     }

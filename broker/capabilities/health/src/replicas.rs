@@ -63,6 +63,21 @@ impl ReplicaHealth {
         )
     }
 
+    fn stopped(&self, all: &[Arc<Partition>]) -> Option<HealthFinding> {
+        let stopped = all.iter().filter_map(|it| Some((it.topic_partition(), it.violation()?)));
+        let (partitions, violations): (Vec<_>, Vec<_>) = stopped.unzip();
+        let id = self.metadata.broker_id();
+        let finding = HealthKind::Offline.finding(
+            format!("are stopped on broker {id}, because an invariant does not hold"),
+            "Their other replicas serve them, if they have any. Nothing was changed on this broker.",
+            "This is a bug: keep that broker's log, and report it. A restart of the broker starts \
+             them again.",
+        );
+        let finding =
+            finding.about(format!("invariant {id}")).caused_by(violations.first()?.to_string());
+        about_partitions(finding, &self.metadata.topology(), &partitions)
+    }
+
     fn failing_reads(&self) -> Option<HealthFinding> {
         let (partitions, errors): (Vec<_>, Vec<_>) =
             self.tier.as_ref()?.failing_reads().into_iter().unzip();
@@ -113,6 +128,7 @@ impl HealthSource for ReplicaHealth {
             "Choose a history: see the finding `history`.",
         );
         let mut found = Vec::from_iter(self.failing_reads());
+        found.extend(self.stopped(&all));
         found.extend(self.stalled_downloads(&all));
         found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));
         found.extend(about(behind.about(format!("history {id}")), |partition| {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use strandline_log::LocalRead;
 use strandline_protocol::record_batch::{BatchError, RecordBatch};
 use strandline_replica::Partition;
+use strandline_supervisor::host::spawn_blocking;
 
 use crate::entries::{BatchLimit, Entry, entries};
 
@@ -34,7 +35,7 @@ async fn own_batch(copy: &Partition, offset: i64) -> Option<RecordBatch> {
     while copy.leader_epoch().is_some() {
         let records = match copy.log().read(offset, 1, i64::MAX, true).ok()? {
             LocalRead::Ready(records) => records,
-            LocalRead::Disk(plan) => tokio::task::spawn_blocking(|| plan.run()).await.ok()?.ok()?,
+            LocalRead::Disk(plan) => spawn_blocking(|| plan.run()).await.ok()?.ok()?,
         };
         if let Some(batch) = records.batches().next() {
             return batch.ok();

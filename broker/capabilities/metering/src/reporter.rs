@@ -12,6 +12,7 @@ use strandline_metrics::{Measure, Meters as _};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::encode_versioned;
 use strandline_replica::Partitions;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
 use strandline_tiering::{Tier, TierError, UsageStore};
 
@@ -95,7 +96,7 @@ impl Reporter {
     async fn retire_closed_hour(&self) {
         let counters = Arc::clone(&self.counters);
         // A panic ends the process.
-        let _ = tokio::task::spawn_blocking(move || counters.retire_closed_hour()).await;
+        let _ = spawn_blocking(move || counters.retire_closed_hour()).await;
         self.counters.advance();
     }
 

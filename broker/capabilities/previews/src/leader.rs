@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strandline_replica::Partition;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::{
     RetainedSegment, RetentionScan, RetentionSettings, Tier, TierError, segments_to_expire,
     start_after_retention,
@@ -108,6 +109,6 @@ async fn start_after(
 async fn first_timestamp(partition: &Arc<Partition>, offsets: Range<i64>) -> Option<i64> {
     let partition = Arc::clone(partition);
     let read = move || partition.log().batch_for_timestamp(0, offsets.start, offsets.end);
-    let batch = tokio::task::spawn_blocking(read).await.ok()?.ok()??;
+    let batch = spawn_blocking(read).await.ok()?.ok()??;
     Some(batch.header().base_timestamp)
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use strandline_log::Checked;
 use strandline_replica::Partition;
 use strandline_replica::tier::{NO_STORE, lacks_store};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{JobSpec, Supervisor};
 use strandline_tiering::{Due, ErrorKind, ScrubSchedule, Tier, TierError};
 use tokio::time::Instant;
@@ -39,7 +40,7 @@ impl Repairer {
             self.options.journal.sealed_files().into_iter().filter(|file| due.has_number(*file))
         {
             let journal = Arc::clone(&self.options.journal);
-            let scrubbed = tokio::task::spawn_blocking(move || journal.scrub(file)).await;
+            let scrubbed = spawn_blocking(move || journal.scrub(file)).await;
             let scrubbed =
                 scrubbed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
             if scrubbed.has_rewritten_footer {
@@ -109,7 +110,7 @@ impl Repairer {
     ) -> Result<i64, String> {
         while continues(next) {
             let log = Arc::clone(partition.log());
-            let checked = tokio::task::spawn_blocking(move || log.check(next)).await;
+            let checked = spawn_blocking(move || log.check(next)).await;
             let checked_end = match checked.map_err(|error| error.to_string())? {
                 Checked::Intact(end) => end,
                 Checked::Damaged(damage) => {

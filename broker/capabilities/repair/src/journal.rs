@@ -8,6 +8,7 @@ use std::time::Duration;
 use strandline_log::compaction::CompactionError;
 use strandline_log::{Checked, Damage, PartitionLog};
 use strandline_protocol::record_batch::RecordBatch;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::{CutTransaction, Missing};
 
 use crate::history::has_gaps;
@@ -203,7 +204,7 @@ impl JournalRepair<'_> {
         work: impl FnOnce(&Arc<PartitionLog>) -> T + Send + 'static,
     ) -> Option<T> {
         let log = Arc::clone(self.search.partition.log());
-        tokio::task::spawn_blocking(move || work(&log)).await.ok()
+        spawn_blocking(move || work(&log)).await.ok()
     }
 }
 

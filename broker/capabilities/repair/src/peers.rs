@@ -8,6 +8,7 @@ use futures::future::join_all;
 use strandline_log::{LocalRead, ReadError};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Partition;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use crate::records::{CheckRequest, CopyAnswer, CopyRequest, DamageReport, Question};
@@ -45,16 +46,15 @@ pub(crate) async fn read_own(
         LocalRead::Ready(records) => Ok(records),
         LocalRead::Disk(plan) => plan.run(),
     };
-    let records =
-        match tokio::task::spawn_blocking(read).await.map_err(|error| error.to_string())? {
-            Ok(records) if !records.is_empty() => records,
-            Err(ReadError::BelowLocalStart { local_log_start_offset }) => {
-                return Ok(nothing_until(local_log_start_offset));
-            }
-            Err(ReadError::Damaged { end, .. }) => return Ok(nothing_until(end)),
-            Ok(_) | Err(ReadError::AboveEnd { .. }) => return Ok(nothing_until(i64::MAX)),
-            Err(error) => return Err(format!("{error}; a restart rebuilds damaged footers")),
-        };
+    let records = match spawn_blocking(read).await.map_err(|error| error.to_string())? {
+        Ok(records) if !records.is_empty() => records,
+        Err(ReadError::BelowLocalStart { local_log_start_offset }) => {
+            return Ok(nothing_until(local_log_start_offset));
+        }
+        Err(ReadError::Damaged { end, .. }) => return Ok(nothing_until(end)),
+        Ok(_) | Err(ReadError::AboveEnd { .. }) => return Ok(nothing_until(i64::MAX)),
+        Err(error) => return Err(format!("{error}; a restart rebuilds damaged footers")),
+    };
     if !is_clean {
         return Ok(CopyAnswer { is_compacting: is_compacted, ..nothing_until(i64::MAX) });
     }

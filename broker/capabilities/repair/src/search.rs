@@ -10,6 +10,7 @@ use strandline_protocol::record_batch::RecordBatch;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Partition;
 use strandline_replica::tier::{NO_STORE, lacks_store};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::{
     Copies, ErrorKind, Found, Missing, ProducersAtEnd, Spares, Tier, TierError,
 };
@@ -347,8 +348,7 @@ impl Copies for Search<'_> {
 
     async fn producers(&self, end_offset: i64) -> Option<ProducersAtEnd> {
         let log = Arc::clone(self.partition.log());
-        let checkpoint =
-            tokio::task::spawn_blocking(move || log.checkpoint(end_offset)).await.ok()?.ok()?;
+        let checkpoint = spawn_blocking(move || log.checkpoint(end_offset)).await.ok()?.ok()?;
         ProducersAtEnd::of(&checkpoint.producers).ok()
     }
 

@@ -12,6 +12,7 @@ use strandline_auth::{BearerMessage, Mechanism, PlainMessage, ScramClient, Secre
 use strandline_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
 };
+use strandline_supervisor::host::file_io;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -73,7 +74,8 @@ impl TokenSource {
     pub async fn token(&self, address: &str) -> anyhow::Result<Secret> {
         match self {
             Self::File(path) => {
-                let token = tokio::fs::read(path).await.and_then(|it| strandline_text::decode(&it));
+                let file = path.clone();
+                let token = file_io(|| strandline_text::decode(&std::fs::read(file)?)).await;
                 let token = token.with_context(|| format!("cannot read {}", path.display()))?;
                 Ok(Secret::new(token.trim()))
             }

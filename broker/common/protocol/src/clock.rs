@@ -21,6 +21,7 @@ pub struct SystemClock {
 }
 
 impl Default for SystemClock {
+    #[expect(clippy::disallowed_methods, reason = "this is the real clock")]
     fn default() -> Self {
         Self { started: Instant::now() }
     }

@@ -10,9 +10,11 @@ pub mod clock;
 pub mod codec;
 pub mod compression;
 mod error_code;
+pub mod invariant;
 pub mod messages;
 pub mod panics;
 pub mod record_batch;
+pub mod sabotage;
 #[cfg(feature = "arbitrary")]
 pub mod sample;
 pub mod subscription;

@@ -6,6 +6,11 @@
 //! process that never waits, and that one keeps the processor for a whole time slice. A thread
 //! therefore stops yielding while such slices take more than a small share of its time.
 
+#![expect(
+    clippy::disallowed_methods,
+    reason = "it measures CPU time, which a simulation does not have"
+)]
+
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use strandline_supervisor::host::spawn_blocking;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Compressing more bytes would hold up the other connections of a thread for over a millisecond.
@@ -69,7 +70,7 @@ impl Blocking {
         F: FnOnce() -> T + Send + 'static,
     {
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
-        let running = tokio::task::spawn_blocking(move || {
+        let running = spawn_blocking(move || {
             let _held = (permit, turn);
             work()
         });

@@ -2,7 +2,9 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// Runs a future. Answers also the time that it took on its thread; waiting does not count.
 pub async fn computing_time<F: Future + Unpin>(mut future: F) -> (F::Output, Duration) {

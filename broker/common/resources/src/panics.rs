@@ -2,6 +2,8 @@
 //! it occurs in: the loss of a single task would go unnoticed, whereas other brokers take over from
 //! a process that has exited.
 
+#![expect(clippy::disallowed_methods, reason = "a simulation has its own panic hook")]
+
 use std::backtrace::Backtrace;
 use std::panic::PanicHookInfo;
 use std::time::Duration;

@@ -1,6 +1,8 @@
 //! The tail cache of the journal uses memory that other pools and other programs leave free.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::heap::return_free_memory;
 use super::machine_memory::MachineMemory;

@@ -1,6 +1,8 @@
 //! Yielding in long computations.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// How long a task computes before it yields. Small requests come many at a time, the runtime counts system
 /// calls only, and a request passes through several threads and may wait in the queue of each.

@@ -90,6 +90,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[expect(clippy::disallowed_methods, reason = "this test runs in real time")]
     async fn no_task_is_left_asleep_before_during_or_after_the_relay() {
         let (relay, count) = (WakeRelay::default(), Arc::new(Count::default()));
         let woken = || count.0.load(Ordering::Relaxed);

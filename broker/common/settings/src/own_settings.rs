@@ -143,6 +143,12 @@ settings! {
         "Whether leaders move between replicas so that brokers have equal traffic. If not set: \
          true in a cluster that was created at level 8 or later, and false in an upgraded one. It \
          needs balancer.enable and auto.leader.rebalance.enable.";
+    BALANCER_SLOW_DISK_ENABLE: bool = BrokerDynamic(Same) "balancer.slow.disk.enable",
+        "Whether a broker is set aside while its disk takes over 250 ms for each write, and ten \
+         times as long as those of the others. It then leads nothing, and leaves every ISR that \
+         keeps two replicas and min.insync.replicas without it." {
+            default: Fallback::Text("true"),
+        };
     BALANCER_TRAFFIC_MIN: u64 = BrokerDynamic(Same) "balancer.traffic.min",
         "The bytes per second that a broker must be relieved of for leaders to move. With less \
          traffic than this, brokers get equal numbers of leaders." {

@@ -1,13 +1,19 @@
 //! What a broker asks of its operating system besides I/O: threads, and the end of its process.
 //!
 //! A simulation runs several brokers on one thread, so it [takes the place](simulate) of the
-//! operating system here. Code that starts threads or exits in any other way cannot be simulated.
+//! operating system here. Clippy forbids the other ways to start threads or to exit.
 
+#![expect(clippy::disallowed_methods, reason = "this is where threads and exits come from")]
+
+use std::any::Any;
 use std::cell::Cell;
+use std::marker::PhantomData;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 use std::{io, thread};
 
-use tokio::task::JoinHandle;
+use tokio::task::{JoinError, JoinHandle};
 
 use crate::spawn_owned;
 
@@ -29,28 +35,60 @@ pub fn simulate(host: &'static dyn SimulatedHost) {
     SIMULATED.set(Some(host));
 }
 
-/// Runs `work` on a thread that may block. In a simulation it runs in a task after a delay, so it
-/// must not wait for another task.
-#[track_caller]
-pub fn spawn_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> JoinHandle<T> {
-    let Some(host) = SIMULATED.get() else {
-        return tokio::task::spawn_blocking(work);
-    };
-    // As trait objects, so that this branch is not compiled again for each caller.
-    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
-    run_after(host.blocking_time(), work)
+/// The result of blocking work, which continues if this is dropped.
+#[derive(Debug)]
+pub struct BlockingTask<T>(JoinHandle<Box<dyn Any + Send>>, PhantomData<fn() -> T>);
+
+impl<T: 'static> Future for BlockingTask<T> {
+    type Output = Result<T, JoinError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let polled = Pin::new(&mut self.0).poll(context);
+        polled.map_ok(|result| *result.downcast().expect("the work has returned this type"))
+    }
 }
 
-fn run_after<T: Send + 'static>(
-    delay: Duration,
-    work: Box<dyn FnOnce() -> T + Send>,
-) -> JoinHandle<T> {
+/// Runs `work` on a thread that may block. In a simulation it runs in a task after a delay, so it
+/// must not wait for another task.
+pub fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> BlockingTask<T> {
+    BlockingTask(spawn_boxed(Box::new(move || Box::new(work()))), PhantomData)
+}
+
+/// It is not generic, because tokio's code for a task takes long to compile.
+fn spawn_boxed(
+    work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
+) -> JoinHandle<Box<dyn Any + Send>> {
+    let Some(delay) = SIMULATED.get().map(SimulatedHost::blocking_time) else {
+        return tokio::task::spawn_blocking(work);
+    };
     spawn_owned(async move {
         tokio::time::sleep(delay).await;
         work()
     })
+}
+
+/// Runs file operations with [`spawn_blocking`].
+///
+/// # Errors
+/// Those of `work`, or if the runtime stops first.
+pub async fn file_io<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    spawn_blocking(work).await?
+}
+
+/// Runs `work` on a new thread, which nobody joins. In a simulation it runs before this returns.
+///
+/// # Errors
+/// If the thread cannot be started.
+pub fn spawn_thread(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    if SIMULATED.get().is_some() {
+        work();
+        return Ok(());
+    }
+    thread::Builder::new().name(name.to_owned()).spawn(work).map(drop)
 }
 
 /// Terminates the process immediately: no destructor runs, and nothing is flushed.

@@ -16,6 +16,7 @@ use strandline_settings::Settings;
 use strandline_settings::own_settings::{
     REPLICATION_STORE_LINGER_MS, REPLICATION_STORE_MIN_BYTES, REPLICATION_STORE_SWEEP_MS,
 };
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::store::InjectedFault;
 use strandline_tiering::store::instrument::Operation;
@@ -151,7 +152,7 @@ impl Carriers {
 
     async fn upload(&self, upload: Upload) {
         // If this fails, the sections are sent at their deadline.
-        let Ok(carrier) = tokio::task::spawn_blocking(|| seal(upload)).await else { return };
+        let Ok(carrier) = spawn_blocking(|| seal(upload)).await else { return };
         self.sweeper.upload_began();
         let result = self.store.put(self.broker, &carrier).await;
         let mut outbox = self.outbox.lock();

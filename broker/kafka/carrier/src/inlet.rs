@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use strandline_resources::Reservation;
+use strandline_supervisor::host::spawn_blocking;
 use tokio::task::JoinSet;
 
 use crate::carriers::Carriers;
@@ -76,6 +77,6 @@ async fn read(
     pointer: SectionPointer,
 ) -> Result<Bytes, String> {
     let sealed = carriers.store.get(leader, &pointer).await?;
-    let opened = tokio::task::spawn_blocking(move || open(&pointer, sealed)).await;
+    let opened = spawn_blocking(move || open(&pointer, sealed)).await;
     opened.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

@@ -1,6 +1,6 @@
 //! Which partitions accept writes, and what the restart of a broker would change about that.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use strandline_metadata::controller::is_rebuilding;
 use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
@@ -15,6 +15,8 @@ pub struct StopImpact {
     pub behind: Vec<TopicPartition>,
     /// Those that need all of their replicas, so that waiting does not help.
     pub unreplicated: Vec<TopicPartition>,
+    /// Those whose other in-sync replicas do not reach each other.
+    pub cut: Vec<TopicPartition>,
 }
 
 /// All partitions, each with the number of in-sync replicas that `acks=all` needs.
@@ -44,22 +46,29 @@ pub fn below_min_isr(topology: &Topology, settings: &Settings) -> Vec<TopicParti
     below.map(|(tp, ..)| tp).collect()
 }
 
-/// What stopping `broker` would do while only the brokers for which `is_up` holds are running.
+/// What stopping `broker` would do while only the brokers for which `is_up` holds are running,
+/// and the pairs in `cuts` do not reach each other.
 pub fn stop_impact(
     topology: &Topology,
     settings: &Settings,
     broker: i32,
     is_up: impl Fn(i32) -> bool,
+    cuts: &BTreeSet<(i32, i32)>,
 ) -> StopImpact {
     let mut impact = StopImpact::default();
     for (tp, partition, min_isr) in with_min_isr(topology, settings) {
-        let left = partition.isr.iter().filter(|id| **id != broker && is_up(**id)).count();
-        if partition.isr.contains(&broker) && left < min_isr {
+        if !partition.isr.contains(&broker) {
+            continue;
+        }
+        let is_left = |id: &i32| *id != broker && partition.isr.contains(id) && is_up(*id);
+        if partition.isr.iter().copied().filter(is_left).count() < min_isr {
             let pending = topology.pending_replication_factor(&tp.topic_id).unwrap_or(0);
             match partition.replication_factor().max(pending) > min_isr {
                 true => impact.behind.push(tp),
                 false => impact.unreplicated.push(tp),
             }
+        } else if cuts.iter().any(|(from, to)| is_left(from) && is_left(to)) {
+            impact.cut.push(tp);
         }
     }
     impact
@@ -67,8 +76,11 @@ pub fn stop_impact(
 
 /// The number of partitions in which `broker` has yet to catch up, including those that the former
 /// broker of its slot had. Partitions that wait for another broker to start do not count, and
-/// neither do replicas that are only being moved here.
+/// neither do replicas that are only being moved here. A broker that is set aside is not expected to.
 pub fn catching_up(topology: &Topology, broker: i32) -> usize {
+    if topology.is_set_aside(broker) {
+        return 0;
+    }
     let slot = topology.brokers.get(&broker).and_then(|it| it.slot.as_deref());
     let is_behind = |partition: &PartitionRegistration| {
         let own = partition.reassignment.as_ref().map_or(&partition.replicas, |it| &it.former);

@@ -3,7 +3,7 @@
 //! The cluster stores the request and moves the replicas. The work here only starts that and
 //! reports its progress, so it can be interrupted and run again.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use strandline_admin_api::types::{Progress, Unit};
@@ -17,6 +17,7 @@ use strandline_protocol::messages::{
     DescribeClusterRequest, DescribeTopicPartitionsRequest, UnregisterBrokerRequest,
 };
 use strandline_settings::own_settings::{BROKER_DRAIN, BROKER_HELD};
+use tokio::time::Instant;
 
 use crate::answer::check;
 use crate::orphans::RemainingReplicas;

@@ -63,12 +63,14 @@ pub(crate) struct RemainingReplicas {
 impl RemainingReplicas {
     /// What is left on `node`.
     pub(crate) async fn on(client: &Client, node: i32, names_topics: bool) -> Result<Self> {
-        let partitions = partitions_on(client, node).await?;
+        // A move that begins or ends in between has a replica more, so moves are listed twice.
         let request = ListPartitionReassignmentsRequest { topics: None, ..Default::default() };
-        let moving = client.request(&request).await?;
-        let moving: BTreeSet<(&str, i32)> = moving
-            .topics
-            .iter()
+        let before = client.request(&request).await?;
+        let partitions = partitions_on(client, node).await?;
+        let after = client.request(&request).await?;
+        let moving: BTreeSet<(&str, i32)> = [&before, &after]
+            .into_iter()
+            .flat_map(|listed| &listed.topics)
             .flat_map(|topic| topic.partitions.iter().map(|p| (&*topic.name, p.partition_index)))
             .collect();
         let mut left = Self { names_topics, ..Self::default() };

@@ -54,7 +54,7 @@ pub struct Applier {
     replication: Option<Arc<Replication>>,
     last: Arc<Topology>,
     dynamic: (Option<Configs>, Option<Configs>),
-    /// Settings or the level have changed, and not all topics have been updated yet.
+    /// Settings, the level or the slow broker have changed, and not all topics have been updated yet.
     has_new_settings: bool,
     /// Whether compacted topics may be in the object store.
     has_compacted_tier: bool,
@@ -149,6 +149,7 @@ impl Applier {
             return Ok(());
         }
         self.has_new_settings |= self.apply_settings(&topology);
+        self.has_new_settings |= topology.slow_broker() != self.last.slow_broker();
         self.journal.limit_batches(match topology.level {
             strandline_metadata::level::LARGE_BATCHES.. => BATCH_BYTES_MAX,
             _ => LEVEL_3_BATCH_BYTES_MAX,
@@ -374,6 +375,12 @@ impl Applier {
         }
         self.report_election(partition, registration);
         match self.assigned_role(registration) {
+            role if partition.violation().is_some() => {
+                partition.resign();
+                if let (AssignedRole::Lead, Some(replication)) = (role, &self.replication) {
+                    replication.abdicate(partition.topic_partition(), registration);
+                }
+            }
             AssignedRole::Lead => return self.lead(partition, registration, config),
             AssignedRole::Follow(leader) => {
                 if let Some(replication) = &self.replication {

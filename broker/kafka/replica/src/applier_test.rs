@@ -39,6 +39,7 @@ impl World {
     }
 
     /// Applies the metadata as after a start.
+    #[expect(clippy::disallowed_methods, reason = "this test runs in real time")]
     async fn start(&self) -> Arc<Partitions> {
         let partitions = Arc::new(Partitions::default());
         let settings = Loader::new(Profile::Dev, Machine::default());

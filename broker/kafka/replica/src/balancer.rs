@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_metadata::controller::{BalancerOptions, Load, Move, balance};
+use strandline_metadata::controller::{self, BalancerOptions, Load, Move, balance};
 use strandline_metadata::records::{ReassignPartition, SetConfigs};
 use strandline_metadata::{Metadata, Topology};
 use strandline_metrics::topic_label;
@@ -16,6 +16,7 @@ use strandline_settings::own_settings::{
     BALANCER_ENABLE, BALANCER_MOVES_MAX, BALANCER_RATE, BALANCER_TRAFFIC_ENABLE,
     BALANCER_TRAFFIC_MIN, BALANCER_TRAFFIC_WINDOW, DEFAULT_LEADER_ZONES,
 };
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 use tokio::task::JoinError;
 use tokio::time::Instant;
@@ -53,6 +54,30 @@ pub fn balances_traffic(settings: &Settings, topology: &Topology) -> bool {
     settings.get(&BALANCER_ENABLE)
         && settings.get(&AUTO_LEADER_REBALANCE_ENABLE)
         && settings.get(&BALANCER_TRAFFIC_ENABLE).unwrap_or(is_new)
+}
+
+/// Whether the balancer is going to move replicas or leaders once the current moves have ended.
+/// It visits all partitions.
+pub fn will_rebalance(settings: &Settings, topology: &Topology) -> bool {
+    let zones = settings.get(&DEFAULT_LEADER_ZONES);
+    controller::will_rebalance(topology, options(settings, topology, &zones))
+}
+
+fn options<'a>(
+    settings: &Settings,
+    topology: &Topology,
+    zones: &'a [String],
+) -> BalancerOptions<'a> {
+    let count = |number: i32| usize::try_from(number).unwrap_or(1);
+    let traffic_min = settings.get(&BALANCER_TRAFFIC_MIN);
+    BalancerOptions {
+        at_once: settings.get(&BALANCER_MOVES_MAX).map(count),
+        rate: settings.get(&BALANCER_RATE),
+        rebalance: settings.get(&BALANCER_ENABLE),
+        default_zones: zones,
+        default_min_isr: count(settings.get(&MIN_INSYNC_REPLICAS)),
+        traffic_min: balances_traffic(settings, topology).then_some(traffic_min),
+    }
 }
 
 /// The last load that the brokers have reported.
@@ -144,18 +169,12 @@ impl Balancer {
     async fn plan(&self, load: Arc<Load>) -> Vec<Move> {
         let settings = Arc::clone(&self.settings);
         let topology = self.metadata.topology();
-        let planning = tokio::task::spawn_blocking(move || {
-            let count = |number: i32| usize::try_from(number).unwrap_or(1);
-            let traffic_min = settings.get(&BALANCER_TRAFFIC_MIN);
-            let options = BalancerOptions {
-                at_once: settings.get(&BALANCER_MOVES_MAX).map(count),
-                rate: settings.get(&BALANCER_RATE),
-                rebalance: settings.get(&BALANCER_ENABLE),
-                default_zones: &settings.get(&DEFAULT_LEADER_ZONES),
-                default_min_isr: count(settings.get(&MIN_INSYNC_REPLICAS)),
-                traffic_min: balances_traffic(&settings, &topology).then_some(traffic_min),
-            };
-            balance(&topology, &load, options)
+        let planning = spawn_blocking(move || {
+            balance(
+                &topology,
+                &load,
+                options(&settings, &topology, &settings.get(&DEFAULT_LEADER_ZONES)),
+            )
         });
         match planning.await.map_err(JoinError::try_into_panic) {
             Ok(moves) => moves,
@@ -206,6 +225,7 @@ fn combine(topology: &Topology, reported: &BTreeMap<i32, BrokerLoad>) -> Load {
     let mut load = Load { is_traffic_lasting, ..Load::default() };
     for (broker, report) in reported {
         load.disks.insert(*broker, report.disk());
+        load.outgrown.extend(&report.outgrown.partitions);
         for (tp, bytes) in &report.partitions {
             let known = load.partitions.entry(*tp).or_default();
             *known = (*bytes).max(*known);

@@ -54,6 +54,8 @@ pub struct Rules<'a> {
     pub config: &'a TopicConfig,
     pub produce_version: i16,
     pub now_ms: i64,
+    /// The time of the cluster. A leader whose own clock is behind must not refuse current records.
+    pub cluster_ms: i64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -221,7 +223,7 @@ fn window(rules: Rules<'_>) -> (i64, i64) {
     let ms = |d: std::time::Duration| i64::try_from(d.as_millis()).unwrap_or(i64::MAX);
     let before = rules.config.timestamp_before_max.map_or(i64::MAX, ms);
     let after = rules.config.timestamp_after_max.map_or(i64::MAX, ms);
-    (rules.now_ms.saturating_sub(before), rules.now_ms.saturating_add(after))
+    (rules.now_ms.saturating_sub(before), rules.now_ms.max(rules.cluster_ms).saturating_add(after))
 }
 
 /// Checks the records where necessary. Returns the batch with the true maximum timestamp in its header.

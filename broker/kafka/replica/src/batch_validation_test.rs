@@ -36,7 +36,7 @@ fn check_version(
     config: &TopicConfig,
     produce_version: i16,
 ) -> Result<Validated, Rejected> {
-    let rules = Rules { config, produce_version, now_ms: NOW };
+    let rules = Rules { config, produce_version, now_ms: NOW, cluster_ms: NOW };
     validate(Some(&Records::from(bytes)), rules)
 }
 
@@ -90,7 +90,7 @@ fn broken_batches_get_the_code_of_kafka() {
         let refused = check(bytes, &config()).expect_err(name);
         assert_eq!(refused.code, code, "{name}");
     }
-    let rules = Rules { config: &config(), produce_version: 9, now_ms: NOW };
+    let rules = Rules { config: &config(), produce_version: 9, now_ms: NOW, cluster_ms: NOW };
     assert_eq!(validate(None, rules).unwrap_err().code, ErrorCode::InvalidRecord);
 }
 

@@ -1,7 +1,6 @@
 //! The data that each broker stores and the traffic that it serves, for the balancer and for people.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,22 +9,26 @@ use parking_lot::Mutex;
 use strandline_log::{DiskLevel, Journal};
 use strandline_metadata::Metadata;
 use strandline_metadata::controller::Disk;
+use strandline_metadata::records::SetConfigs;
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::BALANCER_TRAFFIC_WINDOW;
+use strandline_settings::own_settings::{BALANCER_RATE, BALANCER_TRAFFIC_WINDOW};
 use strandline_transport::{Lane, Link, LinkError, Rpc, Service};
 use tokio::time::Instant;
 
+use super::outgrown_moves::{self, GrowthMeter, OutgrownMoves};
 use super::partition::Partition;
 use super::partitions::Partitions;
 use super::records::{
-    LoadAnswer, LoadQuestion, LoadRequest, PartitionLoad, PartitionTraffic, RefusedPartition,
+    LoadAnswer, LoadQuestion, LoadRequest, OutgrownPartition, PartitionLoad, PartitionTraffic,
+    RefusedPartition,
 };
 use super::traffic::{SAMPLES, Sample, Traffic, TrafficCounter, TrafficHistory};
 
 const LOADS: Rpc<LoadQuestion, LoadAnswer> = Rpc::new(Service::Loads, Lane::Bulk);
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A new `balancer.traffic.window` is noticed within this time.
 const SETTING_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,6 +50,9 @@ pub struct BrokerLoad {
     pub traffic: BTreeMap<TopicPartition, Traffic>,
     /// It has measured its traffic for a whole window.
     pub is_measured: bool,
+    /// How long the last write to its disk took, if it says so.
+    pub write_time: Option<Duration>,
+    pub outgrown: OutgrownMoves,
 }
 
 impl BrokerLoad {
@@ -69,6 +75,10 @@ impl From<BrokerLoad> for LoadAnswer {
             .refused
             .iter()
             .map(|tp| RefusedPartition { topic_id: tp.topic_id, partition: tp.partition });
+        let outgrown = load.outgrown.partitions.iter();
+        let outgrown =
+            outgrown.map(|tp| OutgrownPartition { topic_id: tp.topic_id, partition: tp.partition });
+        let micros = |time: Duration| i64::try_from(time.as_micros()).unwrap_or(i64::MAX).max(1);
         let narrow = |rate: &u64| i32::try_from(*rate).unwrap_or(i32::MAX);
         let traffic = load.traffic.iter().map(|(tp, traffic)| PartitionTraffic {
             topic_id: tp.topic_id,
@@ -85,6 +95,9 @@ impl From<BrokerLoad> for LoadAnswer {
             is_full: load.is_full,
             traffic: traffic.collect(),
             is_measured: load.is_measured,
+            write_micros: load.write_time.map_or(0, micros),
+            outgrown: outgrown.collect(),
+            needed_rate: signed(load.outgrown.needed_rate),
         }
     }
 }
@@ -99,6 +112,16 @@ impl From<LoadAnswer> for BrokerLoad {
             is_full: answer.is_full,
             refused: answer.refused.iter().map(|row| key(row.topic_id, row.partition)).collect(),
             is_measured: answer.is_measured,
+            write_time: (answer.write_micros > 0)
+                .then(|| Duration::from_micros(unsigned(answer.write_micros))),
+            outgrown: OutgrownMoves {
+                partitions: answer
+                    .outgrown
+                    .iter()
+                    .map(|row| key(row.topic_id, row.partition))
+                    .collect(),
+                needed_rate: unsigned(answer.needed_rate),
+            },
             ..Self::default()
         };
         for row in answer.partitions {
@@ -131,18 +154,17 @@ struct Meter {
 #[derive(Debug, Clone)]
 pub struct BrokerLoads {
     node_id: i32,
-    data_dir: PathBuf,
     metadata: Metadata,
     journal: Arc<Journal>,
     partitions: Arc<Partitions>,
     link: Option<Arc<dyn Link>>,
     meter: Arc<Mutex<Meter>>,
+    growth: Arc<Mutex<GrowthMeter>>,
 }
 
 impl BrokerLoads {
     /// `link` is `None` for a broker alone.
     pub fn new(
-        data_dir: PathBuf,
         metadata: Metadata,
         journal: Arc<Journal>,
         partitions: Arc<Partitions>,
@@ -150,7 +172,15 @@ impl BrokerLoads {
     ) -> Self {
         let meter = Meter { history: TrafficHistory::default(), sampled_at: Instant::now() };
         let meter = Arc::new(Mutex::new(meter));
-        Self { node_id: metadata.broker_id(), data_dir, metadata, journal, partitions, link, meter }
+        Self {
+            node_id: metadata.broker_id(),
+            metadata,
+            journal,
+            partitions,
+            link,
+            meter,
+            growth: Arc::default(),
+        }
     }
 
     /// Whether the disk of this broker is too full for producers.
@@ -163,12 +193,60 @@ impl BrokerLoads {
         LOADS.serve(self.link.clone(), self, Self::answer).await;
     }
 
-    async fn answer(self, _: LoadQuestion) -> Result<LoadAnswer, LinkError> {
-        Ok(self.local().into())
+    async fn answer(self, question: LoadQuestion) -> Result<LoadAnswer, LinkError> {
+        let LoadQuestion::LoadRequest(request) = question;
+        if let [id] = request.slow_brokers[..]
+            && self.metadata.topology().may_set_aside(id)
+            && !self.metadata.topology().is_set_aside(id)
+        {
+            // The sender asks again until it sees the result.
+            drop(self.metadata.propose(SetConfigs::slow_broker(Some(id))).await);
+        }
+        Ok(if request.is_brief { self.brief() } else { self.local() }.into())
     }
 
-    /// Samples the traffic of this broker forever.
+    pub(super) fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    /// The moves that this broker leads and cannot finish.
+    pub fn outgrown_moves(&self) -> OutgrownMoves {
+        self.growth.lock().outgrown.clone()
+    }
+
+    /// How long the last write took on each other broker that answers at once.
+    pub(super) async fn write_times_of_peers(&self) -> Vec<Duration> {
+        let loads = self.ask_peers(Vec::new()).await;
+        loads.into_iter().filter_map(|load| load.write_time).collect()
+    }
+
+    /// Has the others propose that, because this broker's own proposals wait for its disk.
+    pub(super) async fn ask_to_be_set_aside(&self) {
+        self.ask_peers(vec![self.node_id]).await;
+    }
+
+    async fn ask_peers(&self, slow_brokers: Vec<i32>) -> Vec<BrokerLoad> {
+        let (topology, request) =
+            (self.metadata.topology(), LoadRequest { is_brief: true, slow_brokers });
+        let peers = topology.live_brokers().map(|it| it.broker_id).filter(|id| *id != self.node_id);
+        let asked: Vec<_> = peers.map(|id| self.ask(id, request.clone(), BRIEF_TIMEOUT)).collect();
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// Samples the traffic of this broker and the growth of its moving partitions forever.
     pub async fn measure(self, settings: Arc<Settings>) {
+        tokio::join!(self.measure_traffic(&settings), self.measure_growth(&settings));
+    }
+
+    async fn measure_growth(&self, settings: &Settings) {
+        loop {
+            tokio::time::sleep(outgrown_moves::INTERVAL).await;
+            let (topology, limit) = (self.metadata.topology(), settings.get(&BALANCER_RATE));
+            self.growth.lock().measure(&topology, &self.partitions, limit);
+        }
+    }
+
+    async fn measure_traffic(&self, settings: &Settings) {
         loop {
             let interval = settings.get(&BALANCER_TRAFFIC_WINDOW) / SAMPLES;
             let left = interval.saturating_sub(self.meter.lock().sampled_at.elapsed());
@@ -201,14 +279,24 @@ impl BrokerLoads {
             if id == self.node_id {
                 return Some((id, self.local()));
             }
-            Some((id, self.ask(id, timeout).await.ok()?))
+            Some((id, self.ask(id, LoadRequest::default(), timeout).await.ok()?))
         });
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    async fn ask(&self, broker: i32, timeout: Duration) -> Result<BrokerLoad, LinkError> {
-        let question = LoadQuestion::LoadRequest(LoadRequest::default());
+    async fn ask(
+        &self,
+        broker: i32,
+        request: LoadRequest,
+        timeout: Duration,
+    ) -> Result<BrokerLoad, LinkError> {
+        let question = LoadQuestion::LoadRequest(request);
         Ok(LOADS.call(self.link.as_ref(), broker, &question, timeout).await?.into())
+    }
+
+    fn brief(&self) -> BrokerLoad {
+        let (count, time) = self.journal.last_write();
+        BrokerLoad { write_time: (count > 0).then_some(time), ..BrokerLoad::default() }
     }
 
     /// The load of this broker.
@@ -221,16 +309,17 @@ impl BrokerLoads {
         let all = self.partitions.all();
         let refused = all.iter().filter(|partition| partition.has_refused_leadership());
         let refused = refused.map(|partition| partition.topic_partition()).collect();
-        let (disk_bytes, free_bytes) =
-            rustix::fs::statvfs(&self.data_dir).map_or((0, 0), |space| {
-                // What is reserved for root is neither used nor free.
-                let used = space.f_blocks.saturating_sub(space.f_bfree);
-                let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
-                (bytes(used + space.f_bavail), bytes(space.f_bavail))
-            });
+        let space = self.journal.disk_space().unwrap_or_default();
+        let (disk_bytes, free_bytes) = (space.used + space.available, space.available);
         let is_full = self.is_full();
-        let mut load =
-            BrokerLoad { disk_bytes, free_bytes, is_full, refused, ..Default::default() };
+        let mut load = BrokerLoad {
+            disk_bytes,
+            free_bytes,
+            is_full,
+            refused,
+            outgrown: self.outgrown_moves(),
+            ..self.brief()
+        };
         for partition in &all {
             let tp = partition.topic_partition();
             if partition.leader_epoch().is_some() || is_coming(&tp) {

@@ -25,6 +25,7 @@ use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::batch_headers;
 use strandline_protocol::{TopicPartition, panics};
 use strandline_supervisor::Backoff;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::{LinkError, NodeId, Receiver, Sender, Stream};
 use tokio::time::Instant;
 
@@ -408,7 +409,7 @@ impl LeaderStream {
         }
         let this = Arc::clone(self);
         let sessions = Arc::clone(sessions);
-        drop(tokio::task::spawn_blocking(move || {
+        drop(spawn_blocking(move || {
             let truncate = |truncation| this.truncate(truncation, &sessions);
             this.acknowledged.extend(truncations.into_iter().filter_map(truncate).collect());
             drop(round);

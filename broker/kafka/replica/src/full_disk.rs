@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream;
-use strandline_protocol::TopicPartition;
 
-use super::leadership_transfer::{CONCURRENT_TRANSFERS, TRANSFER_TIMEOUT_MAX};
+use super::leadership_transfer::CONCURRENT_TRANSFERS;
 use super::replication::Replication;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,34 +34,14 @@ impl Replication {
         let with_space: BTreeSet<i32> =
             loads.filter(|(_, load)| !load.is_full).map(|(id, _)| id).collect();
         let transfers = led.into_iter().filter_map(|(tp, followers)| {
-            let successor = followers.into_iter().find(|id| with_space.contains(id))?;
-            Some((self.partitions().get(&tp)?, successor))
+            Some(self.shed(tp, followers.into_iter().find(|id| with_space.contains(id))?))
         });
-        let transfers: Vec<_> = transfers
-            .map(|(partition, successor)| async move {
-                // The partition accepts no records anyway, so a long wait costs producers nothing.
-                let is_wanted = || partition.has_in_sync_follower(successor);
-                self.transfer_leadership(&partition, successor, TRANSFER_TIMEOUT_MAX, is_wanted)
-                    .await
-            })
-            .collect();
+        let transfers: Vec<_> = transfers.collect();
         let outcomes: Vec<bool> =
             stream::iter(transfers).buffer_unordered(CONCURRENT_TRANSFERS).collect().await;
         let count = outcomes.into_iter().filter(|is_transferred| *is_transferred).count();
         if count > 0 {
             tracing::warn!(count, "the disk is full: transferred leaderships to other brokers");
         }
-    }
-
-    /// The partitions that this broker leads, with their in-sync followers in order of preference.
-    fn led_with_followers(&self) -> Vec<(TopicPartition, Vec<i32>)> {
-        let (topology, own) = (self.metadata().topology(), self.node_id());
-        let replicated =
-            self.transferable(&topology).filter(|(_, partition)| partition.isr.len() > 1);
-        let led = replicated.map(|(tp, partition)| {
-            let replicas = partition.replicas.iter().copied();
-            (tp, replicas.filter(|id| *id != own && partition.isr.contains(id)).collect())
-        });
-        led.collect()
     }
 }

@@ -19,11 +19,13 @@
 //!    others out.
 //! 8. (I1) A reassignment ends when this leader knows that the remaining replicas have all
 //!    committed records.
+//! 9. A broker with a slow disk is left out of an ISR that has enough members without it. Where it is
+//!    needed, the high watermark waits for it: under steady writes it would never reach that.
 
 use std::time::Duration;
 
 use strandline_metadata::records::{AlterPartition, InSyncReplica};
-use strandline_metadata::{NO_BROKER, PartitionRegistration, Reassignment, Topology};
+use strandline_metadata::{NO_BROKER, PartitionRegistration, Reassignment, SlowBroker, Topology};
 use strandline_protocol::{TopicPartition, Uuid};
 
 use super::rules::{Rule, keeps};
@@ -50,6 +52,8 @@ pub struct Leadership<'a> {
     pub is_unclean: bool,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
+    /// The broker that is set aside because its disk is slow.
+    pub slow: Option<SlowBroker>,
 }
 
 impl<'a> Leadership<'a> {
@@ -76,9 +80,16 @@ impl<'a> Leadership<'a> {
             registered_min: topology.supports_recovery().then_some(registration.min_isr),
             is_unclean: unclean_epoch == leader_epoch && *registration.isr == [leader],
             lag_max,
+            slow: topology.slow_broker(),
         }
     }
 }
+
+/// An ISR keeps a slow broker unless it has this many other members.
+const FAST_MEMBERS_MIN: usize = 2;
+
+/// Producers wait for a slow broker to return to the ISR only if it is about this close.
+const CLOSE_LAG: Duration = Duration::from_secs(12);
 
 /// A session of a follower, never used again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,6 +111,9 @@ pub enum Event<'a> {
     Acknowledged { replica: i32, session: SessionId, end: i64 },
     /// A follower cannot store more.
     Stalled { replica: i32, session: SessionId },
+    /// The stream of a session has ended. The follower is late unless it returns in time, also if it
+    /// has all records.
+    Disconnected { replica: i32, session: SessionId },
     /// The metadata changed within the epoch.
     Registered(Leadership<'a>),
     /// The ISR that was proposed in this partition epoch was refused.
@@ -151,9 +165,18 @@ struct Progress {
     /// One past the last durable offset, -1 before the first acknowledgement of the session.
     durable_end: i64,
     stalled: bool,
+    is_connected: bool,
     /// The end of the leader's log at `marked_at`, which the follower is to reach in time.
     mark: i64,
     marked_at: Duration,
+    /// It has reached its last mark within [`CLOSE_LAG`], and may still do so with this one.
+    is_close: bool,
+}
+
+impl Progress {
+    fn has_reached_mark(&self) -> bool {
+        self.is_connected && self.durable_end >= self.mark
+    }
 }
 
 /// The state of the last proposal.
@@ -191,6 +214,8 @@ pub struct Leader {
     min_insync: usize,
     registered_min: Option<usize>,
     lag_max: Duration,
+    /// A follower with a slow disk, and whether it is needed however many others are in sync.
+    slow: Option<(i32, bool)>,
     /// The time of the last tick that was needed.
     now: Duration,
     /// At some moment since then no tick was needed, so `now` may be arbitrarily old.
@@ -231,6 +256,7 @@ impl Leader {
             min_insync: leadership.min_insync,
             registered_min: leadership.registered_min,
             lag_max: leadership.lag_max,
+            slow: None,
             now,
             has_rested: false,
             local_durable: if keeps(Rule::OwnDurable) { durable_end } else { end },
@@ -252,6 +278,11 @@ impl Leader {
             Event::Stalled { replica, session } => {
                 if let Some(progress) = self.in_session(replica, session) {
                     progress.stalled = true;
+                }
+            }
+            Event::Disconnected { replica, session } => {
+                if let Some(progress) = self.in_session(replica, session) {
+                    progress.is_connected = false;
                 }
             }
             Event::Registered(leadership) => self.register(leadership),
@@ -300,7 +331,7 @@ impl Leader {
         }
         progress.session = Some(session);
         progress.durable_end = -1;
-        progress.stalled = false;
+        (progress.stalled, progress.is_connected) = (false, true);
         true
     }
 
@@ -322,6 +353,10 @@ impl Leader {
     fn register(&mut self, leadership: Leadership<'_>) {
         (self.min_insync, self.registered_min) = (leadership.min_insync, leadership.registered_min);
         self.lag_max = leadership.lag_max;
+        // A move ends only when all of its new replicas are in sync.
+        let is_moving = leadership.reassignment.is_some();
+        let slow = leadership.slow.filter(|slow| slow.id != self.node_id);
+        self.slow = slow.map(|slow| (slow.id, is_moving || slow.needed_until_ms.is_some()));
         // A replica can lose its eligibility within a partition epoch.
         if leadership.partition_epoch >= self.partition_epoch {
             self.eligible = leadership.eligible.to_vec();
@@ -352,8 +387,10 @@ impl Leader {
                     session: None,
                     durable_end: -1,
                     stalled: false,
+                    is_connected: false,
                     mark: self.local_durable,
                     marked_at: self.now,
+                    is_close: true,
                 });
             }
         }
@@ -371,11 +408,11 @@ impl Leader {
         }
     }
 
-    /// Whether time can change anything. It cannot while each follower either has all records, or
-    /// is late already and has not caught up.
+    /// Whether time can change anything. It cannot while each follower either is connected and has all
+    /// records, or is late already and has not caught up.
     pub fn needs_tick(&self) -> bool {
         let depends_on_time = |progress: &Progress| {
-            if progress.durable_end >= progress.mark {
+            if progress.has_reached_mark() {
                 self.is_late(progress) || progress.durable_end < self.local_durable
             } else {
                 !self.is_late(progress)
@@ -399,7 +436,10 @@ impl Leader {
         self.try_again();
         for progress in &mut self.others {
             progress.marked_at += rest;
-            if progress.durable_end >= progress.mark {
+            let is_close = now.saturating_sub(progress.marked_at) <= CLOSE_LAG;
+            progress.is_close &= is_close;
+            if progress.has_reached_mark() {
+                progress.is_close = is_close;
                 (progress.mark, progress.marked_at) = (self.local_durable, now);
             }
         }
@@ -407,6 +447,7 @@ impl Leader {
 
     fn advance(&mut self) -> Option<i64> {
         let durable = if self.has_min_isr() { self.in_sync_end() } else { self.electable_end()? };
+        let durable = self.returning_end().map_or(durable, |end| end.min(durable));
         if durable <= self.high_watermark {
             return None;
         }
@@ -445,6 +486,21 @@ impl Leader {
         all.map_or(self.local_durable, |end| end.min(own))
     }
 
+    /// The slow follower, if the ISR is to do without it.
+    fn left_out(&self) -> Option<i32> {
+        let (slow, _) = self.slow.filter(|(_, is_needed)| !is_needed)?;
+        let others = self.committed.iter().filter(|id| **id != slow && self.is_in_sync(**id));
+        (others.count() >= self.min_isr().max(FAST_MEMBERS_MIN)).then_some(slow)
+    }
+
+    /// The durable end of the slow follower, if it is needed and keeps up.
+    fn returning_end(&self) -> Option<i64> {
+        let (slow, _) = self.slow.filter(|_| self.left_out().is_none())?;
+        let it = self.others.iter().find(|progress| progress.replica == slow)?;
+        let follows = it.is_connected && it.durable_end >= 0 && !it.stalled && !self.is_late(it);
+        (follows && it.is_close && !self.joining.0.contains(&slow)).then_some(it.durable_end)
+    }
+
     /// Whether a replica should be in sync.
     fn is_in_sync(&self, replica: i32) -> bool {
         if replica == self.node_id {
@@ -462,11 +518,15 @@ impl Leader {
         }
         let committed = if keeps(Rule::JoinsWithAll) { self.high_watermark } else { 0 };
         let epoch_start = if keeps(Rule::JoinsInEpoch) { self.epoch_start_offset } else { 0 };
-        progress.durable_end >= committed.max(epoch_start)
+        progress.is_connected && progress.durable_end >= committed.max(epoch_start)
     }
 
     fn wanted_isr(&self) -> impl Iterator<Item = i32> {
-        self.replicas.iter().copied().filter(|replica| self.is_in_sync(*replica))
+        let left_out = self.left_out();
+        self.replicas
+            .iter()
+            .copied()
+            .filter(move |id| Some(*id) != left_out && self.is_in_sync(*id))
     }
 
     /// Whether an ISR should be proposed.
@@ -636,6 +696,7 @@ mod tests {
             registered_min: None,
             is_unclean: false,
             lag_max: LAG_MAX,
+            slow: None,
         }
     }
 
@@ -792,6 +853,57 @@ mod tests {
         leader.handle(Event::Tick(seconds(2_000)));
         assert_eq!(members(leader.propose(ALL_ALIVE)), Some(vec![1, 2, 3]));
         assert!(!leader.needs_tick());
+    }
+
+    #[test]
+    fn an_idle_follower_leaves_when_its_stream_has_been_down_for_the_lag_time() {
+        let seconds = Duration::from_secs;
+        let mut leader = leader(10, &[1, 2, 3], 1);
+        for replica in [2, 3] {
+            assert!(leader.accept_session(replica, session(1)));
+            leader.handle(acknowledged(replica, 1, 10));
+        }
+        leader.handle(Event::Disconnected { replica: 2, session: session(0) });
+        assert!(!leader.needs_tick(), "that session was replaced");
+        leader.handle(Event::Disconnected { replica: 3, session: session(1) });
+        for now in [1_000, 1_030] {
+            leader.handle(Event::Tick(seconds(now)));
+            assert!(!leader.wants_proposal());
+        }
+        leader.handle(Event::Tick(seconds(1_031)));
+        assert_eq!(members(leader.propose(ALL_ALIVE)), Some(vec![1, 2]));
+        leader.handle(Event::Registered(leadership(1, &[1, 2], 1)));
+        assert!(!leader.needs_tick() && !leader.wants_proposal());
+    }
+
+    #[test]
+    fn a_slow_follower_is_left_out_only_while_enough_others_are_in_sync() {
+        let with = |epoch, isr, min_isr, needed_until_ms| {
+            let slow = Some(SlowBroker { id: 3, needed_until_ms });
+            Event::Registered(Leadership { slow, ..leadership(epoch, isr, min_isr) })
+        };
+        let mut leader = leader(10, &[1, 2, 3], 1);
+        for replica in [2, 3] {
+            assert!(leader.accept_session(replica, session(1)));
+            leader.handle(acknowledged(replica, 1, 10));
+        }
+        leader.handle(with(0, &[1, 2, 3], 3, None));
+        assert!(!leader.wants_proposal(), "min.insync.replicas needs it");
+        leader.handle(with(0, &[1, 2, 3], 1, None));
+        assert_eq!(members(leader.propose(ALL_ALIVE)), Some(vec![1, 2]));
+        leader.handle(Event::LocalDurable(20));
+        assert_eq!(leader.handle(acknowledged(2, 1, 20)), None, "I1: that is not committed yet");
+        assert_eq!(leader.handle(with(1, &[1, 2], 1, None)), Some(20));
+        // Another broker is about to stop, or has failed.
+        for event in [with(1, &[1, 2], 1, Some(0)), with(2, &[1], 1, None)] {
+            let mut leader = leader.clone();
+            leader.handle(event);
+            leader.handle(Event::Disconnected { replica: 2, session: session(1) });
+            leader.handle(Event::LocalDurable(30));
+            assert_eq!(leader.handle(acknowledged(2, 1, 30)), None, "it has to catch up");
+            leader.handle(acknowledged(3, 1, 20));
+            assert!(members(leader.propose(ALL_ALIVE)).unwrap().contains(&3));
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! | reassignment away from the leader, or a requested preferred election | the one that the metadata names |
 //! | the preferred replica has been in sync for a while, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
 //! | this broker's disk is full | the next in-sync replica with space: see `full_disk` |
+//! | this broker's disk is slow | the next in-sync replica: see `slow_disk` |
 //! | no follower reaches this broker | the one that was last in sync: see `unreachable_leader` |
 
 use std::collections::HashSet;
@@ -31,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Producers wait during a transfer. If it takes longer, the leader stays and tries again with twice the timeout: disks may be
 /// slow.
 const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
-pub(super) const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
+const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How often a preferred replica must be seen in sync before it leads again.
@@ -120,7 +121,8 @@ impl Replication {
             let preferred = partition.replicas[0];
             let is_pending = preferred != self.node_id()
                 && partition.isr.contains(&preferred)
-                && topology.live_broker(preferred).is_some();
+                && topology.live_broker(preferred).is_some()
+                && !topology.is_set_aside(preferred);
             is_pending.then_some((tp, preferred))
         });
         pending.collect()
@@ -138,9 +140,29 @@ impl Replication {
         })
     }
 
+    /// The partitions that this broker leads, with their in-sync followers in order of preference.
+    pub(super) fn led_with_followers(&self) -> Vec<(TopicPartition, Vec<i32>)> {
+        let (topology, own) = (self.metadata().topology(), self.node_id());
+        let replicated =
+            self.transferable(&topology).filter(|(_, partition)| partition.isr.len() > 1);
+        let led = replicated.map(|(tp, partition)| {
+            let replicas = partition.replicas.iter().copied();
+            (tp, replicas.filter(|id| *id != own && partition.isr.contains(id)).collect())
+        });
+        led.collect()
+    }
+
+    /// Transfers a leadership that this broker's disk cannot serve. Producers get little from it
+    /// anyway, so a long wait costs them nothing.
+    pub(super) async fn shed(&self, tp: TopicPartition, successor: i32) -> bool {
+        let Some(partition) = self.partitions().get(&tp) else { return false };
+        let is_wanted = || partition.has_in_sync_follower(successor);
+        self.transfer_leadership(&partition, successor, TRANSFER_TIMEOUT_MAX, is_wanted).await
+    }
+
     /// Makes an in-sync replica the leader of a partition. Returns whether it leads now. The wait for that
     /// replica ends early if `is_wanted` becomes false.
-    pub(super) async fn transfer_leadership(
+    async fn transfer_leadership(
         &self,
         partition: &Partition,
         successor: i32,

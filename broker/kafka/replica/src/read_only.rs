@@ -26,6 +26,7 @@ impl Partition {
             registered_min: None,
             is_unclean: false,
             lag_max: Duration::ZERO,
+            slow: None,
         };
         self.lead(leadership, Duration::ZERO);
     }

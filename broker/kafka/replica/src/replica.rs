@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use strandline_metadata::{NO_BROKER, PartitionRegistration};
 use strandline_protocol::Uuid;
+use strandline_protocol::invariant::{self, Violation};
 
 use super::epoch_history::{EpochHistory, Resumption};
 use super::follower::{Follower, LogState, WouldLoseRecords};
@@ -273,17 +274,24 @@ impl Replica {
     }
 
     /// Begins to truncate the log to `end`; `None` if the session is over.
-    pub fn begin_truncation(&mut self, session: i32, end: i64) -> Option<Truncation> {
-        let follower = self.follower().filter(|follower| follower.is_truncating(session))?;
+    ///
+    /// # Errors
+    /// If that would remove committed records.
+    pub fn begin_truncation(
+        &mut self,
+        session: i32,
+        end: i64,
+    ) -> Result<Option<Truncation>, Violation> {
+        let follower = self.follower().filter(|follower| follower.is_truncating(session));
+        let Some(follower) = follower else { return Ok(None) };
         let end = if keeps(Rule::TruncateAtCommonEnd) { end } else { self.high_watermark };
-        debug_assert!(!self.is_truncating, "I7: two truncations overlap");
-        debug_assert!(
-            end >= self.high_watermark || follower.had_unclean_election(),
-            "I7: a truncation to {end} removes committed records: {self:?}"
-        );
+        invariant::check(!self.is_truncating, || "I7: two truncations overlap".to_owned())?;
+        invariant::check(end >= self.high_watermark || follower.had_unclean_election(), || {
+            format!("I7: a truncation to {end} removes committed records: {self:?}")
+        })?;
         let truncation = Truncation { session, leader_epoch: follower.leader_epoch(), end };
         self.is_truncating = true;
-        Some(truncation)
+        Ok(Some(truncation))
     }
 
     /// The log is truncated, durably, and shows what is in `committed`: at least so much, and no more. Returns the first

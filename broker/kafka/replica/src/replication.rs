@@ -3,15 +3,15 @@
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use strandline_carrier::Carriers;
-use strandline_metadata::records::DisputeLeader;
-use strandline_metadata::{Metadata, ProposeError, level};
+use strandline_metadata::records::{DisputeLeader, HandOver};
+use strandline_metadata::{Metadata, PartitionRegistration, ProposeError, level};
 use strandline_metrics::ZoneTraffic;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -30,6 +30,8 @@ use super::from_leader::LeaderStream;
 use super::leader::{Event, IsrProposal};
 use super::partitions::Partitions;
 use super::push_compression::Saving;
+use super::reach::Failures;
+use super::slow_disk::DiskJudge;
 use super::throttle::Throttles;
 use super::to_follower::FollowerStream;
 use super::visits::Visit;
@@ -47,6 +49,8 @@ const PROPOSALS_MAX: usize = 1_000;
 
 /// Number of checks for lagging followers per `replica.lag.time.max.ms`.
 const TICKS: u32 = 6;
+
+const ABDICATION_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// What replication uses, and where it counts that.
 #[derive(Debug)]
@@ -96,6 +100,9 @@ pub struct Replication {
     /// By leader and connection.
     leader_streams: Mutex<HashMap<(i32, u8), Arc<LeaderStream>>>,
     last_session: AtomicI32,
+    is_stopping: AtomicBool,
+    peer_failures: Mutex<Failures>,
+    disk_judge: Mutex<DiskJudge>,
     supervisor: Supervisor,
 }
 
@@ -130,6 +137,9 @@ impl Replication {
             connections,
             leader_streams: Mutex::default(),
             last_session: AtomicI32::new(0),
+            is_stopping: AtomicBool::new(false),
+            peer_failures: Mutex::default(),
+            disk_judge: Mutex::default(),
             supervisor,
         });
         let this = || Arc::clone(&replication);
@@ -144,6 +154,8 @@ impl Replication {
         }
         replication.spawn("full_disk_transfers", this().transfer_leaderships_while_full());
         replication.spawn("reach_requests", this().serve_reach_requests());
+        replication.spawn("peer_probes", this().watch_peers());
+        replication.spawn("slow_disk", this().watch_disk());
         replication.spawn("unreachable_transfers", this().hand_over_while_unreachable());
         replication
     }
@@ -166,6 +178,23 @@ impl Replication {
 
     pub(super) fn loads(&self) -> &BrokerLoads {
         &self.loads
+    }
+
+    /// From now on, the other brokers do not count on this one when they are asked whether they can stop.
+    pub fn announce_stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn peer_failures(&self) -> MutexGuard<'_, Failures> {
+        self.peer_failures.lock()
+    }
+
+    pub(super) fn disk_judge(&self) -> MutexGuard<'_, DiskJudge> {
+        self.disk_judge.lock()
     }
 
     pub(super) fn throttles(&self) -> &Throttles {
@@ -352,6 +381,23 @@ impl Replication {
             if let Err(error) = disputed.await {
                 // The next session with the leader, if there is one, ends in the same way.
                 tracing::warn!(partition = %tp, %error, "cannot replace the leader yet");
+            }
+        });
+    }
+
+    /// Gives the leadership of a stopped partition to an in-sync replica, if there is one.
+    pub(super) fn abdicate(&self, tp: TopicPartition, registration: &PartitionRegistration) {
+        let (metadata, leader_epoch) = (self.metadata.clone(), registration.leader_epoch);
+        let TopicPartition { topic_id, partition } = tp;
+        let mut others = registration.isr.iter().copied().filter(|id| *id != self.node_id);
+        let Some(successor) = others.next() else { return };
+        self.spawn("abdication", async move {
+            let command = HandOver { topic_id, partition, leader_epoch, successor };
+            // After a refusal the partition has changed, and the applier decides again.
+            while let Err(error) = metadata.propose(command.clone()).await
+                && !matches!(error, ProposeError::Refused(_))
+            {
+                tokio::time::sleep(ABDICATION_RETRY_DELAY).await;
             }
         });
     }

@@ -19,6 +19,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use strandline_carrier::{Outgoing, Outlet};
 use strandline_log::compaction::batch_from;
@@ -26,9 +28,9 @@ use strandline_log::{LocalRead, ReadError, ReadPlan};
 use strandline_protocol::codec::Records;
 use strandline_protocol::record_batch::{RecordBatch, batch_headers};
 use strandline_protocol::{TopicPartition, panics};
+use strandline_supervisor::host::{BlockingTask, spawn_blocking};
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, LinkError, Peer, Receiver, Sender, Stream};
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::epoch_history::{EpochHistory, Resumption};
@@ -103,7 +105,12 @@ impl FollowerStream {
         if let Err(error) = ended {
             tracing::debug!(follower = peer.node, %error, "the stream to a follower has ended");
         }
-        this.sessions.lock().clear();
+        let sessions = std::mem::take(&mut *this.sessions.lock());
+        for session in sessions.into_values() {
+            let event = Event::Disconnected { replica: session.replica, session: session.id };
+            session.partition.handle(event);
+            tokio::task::coop::consume_budget().await;
+        }
     }
 
     pub(super) fn ready(&self, session: Arc<FollowerSession>) {
@@ -148,7 +155,7 @@ impl FollowerStream {
             let elected = this.elected(&request.partitions, metadata_index);
             let _ = tokio::time::timeout(ELECTION_NOTICE_TIMEOUT, elected).await;
             // Comparing logs may read files.
-            drop(tokio::task::spawn_blocking(move || {
+            drop(spawn_blocking(move || {
                 let mut answers = Vec::new();
                 let mut answered_at = Instant::now();
                 for partition in &request.partitions {
@@ -490,10 +497,12 @@ fn starting_at(records: Records, offset: i64) -> Records {
     }
 }
 
+type Read = (Arc<FollowerSession>, Result<Records, ReadError>);
+
 /// Reads of files, a few at once.
 #[derive(Default)]
 struct Reads {
-    running: JoinSet<(Arc<FollowerSession>, Result<Records, ReadError>)>,
+    running: FuturesUnordered<BlockingTask<Read>>,
     waiting: VecDeque<Arc<FollowerSession>>,
 }
 
@@ -504,10 +513,7 @@ impl Reads {
             return;
         }
         session.read_began();
-        self.running.spawn_blocking(move || {
-            let records = plan.run();
-            (session, records)
-        });
+        self.running.push(spawn_blocking(move || (session, plan.run())));
     }
 
     /// A session that had to wait for another read, if there is room for one now.
@@ -516,8 +522,8 @@ impl Reads {
     }
 
     /// The next read that ends. Cancel safe.
-    async fn next(&mut self) -> Option<(Arc<FollowerSession>, Result<Records, ReadError>)> {
-        let ended = self.running.join_next().await?;
+    async fn next(&mut self) -> Option<Read> {
+        let ended = self.running.next().await?;
         // Only the end of the process leaves one without a result.
         ended.ok()
     }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use strandline_log::PartitionLogOptions;
@@ -11,6 +11,7 @@ use strandline_metadata::Topic;
 use strandline_metrics::{TopicMetrics, topic_label};
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_settings::TopicConfig;
+use tokio::time::Instant;
 
 /// A topic on this broker.
 #[derive(Debug)]

@@ -13,35 +13,14 @@ use futures::future::join_all;
 use strandline_metadata::records::{AlterPartition, HandOver, InSyncReplica};
 use strandline_metadata::{PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
-use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use super::leadership_transfer::CONCURRENT_TRANSFERS;
-use super::records::{ReachAnswer, ReachRequest};
+use super::records::ReachRequest;
 use super::replication::Replication;
 
-const REACH: Rpc<ReachRequest, ReachAnswer> = Rpc::new(Service::Reach, Lane::Control);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a follower waits for another broker, and how long the leader waits for that follower.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl Replication {
-    /// Tells leaders which brokers this one can replicate with.
-    pub(super) async fn serve_reach_requests(self: Arc<Self>) {
-        REACH.serve(Some(Arc::clone(self.link())), self, Self::reach).await;
-    }
-
-    async fn reach(self: Arc<Self>, asked: ReachRequest) -> Result<ReachAnswer, LinkError> {
-        let this = &self;
-        let probe = &ReachRequest::default();
-        let probes = asked.brokers.into_iter().map(|id| async move {
-            let answer = REACH.on(Lane::Bulk).call(Some(this.link()), id, probe, PROBE_TIMEOUT);
-            answer.await.is_ok().then_some(id)
-        });
-        let reached = join_all(probes).await.into_iter().flatten().collect();
-        Ok(ReachAnswer { reached })
-    }
-
     pub(super) async fn hand_over_while_unreachable(self: Arc<Self>) {
         let mut changes = self.metadata().watch();
         loop {
@@ -69,9 +48,11 @@ impl Replication {
                 if !reached.contains_key(candidate) {
                     let others =
                         topology.live_brokers().map(|it| it.broker_id).filter(|id| id != candidate);
-                    let asked = ReachRequest { brokers: others.collect() };
-                    let answer = REACH.call(Some(self.link()), *candidate, &asked, ANSWER_TIMEOUT);
-                    reached.insert(*candidate, answer.await.ok().map(|answer| answer.reached));
+                    let asked = ReachRequest { brokers: others.collect(), both_ports: false };
+                    reached.insert(
+                        *candidate,
+                        self.reached_by(*candidate, &asked).await.map(|it| it.reached),
+                    );
                 }
             }
         }

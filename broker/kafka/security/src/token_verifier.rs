@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use strandline_auth::{KeySet, Token, TokenError, TokenRules};
@@ -17,6 +17,7 @@ use strandline_settings::security_settings::{
     SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, SASL_OAUTHBEARER_SUB_CLAIM_NAME,
 };
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 /// Between two reads because of an unknown key: everybody can send such a token.
 const UNKNOWN_KEY_INTERVAL: Duration = Duration::from_secs(10);

@@ -44,6 +44,8 @@ pub struct Space {
     pub total: u64,
     /// What this process may still allocate.
     pub available: u64,
+    /// What is taken. The blocks that are reserved for root are neither used nor available.
+    pub used: u64,
 }
 
 /// Holds an exclusive lock on a directory until it is dropped.

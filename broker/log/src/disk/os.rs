@@ -6,6 +6,9 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
+use rand::TryRngCore as _;
+use rand::rngs::OsRng;
+
 use super::platform::{self, Advice};
 use super::{BLOCK, Disk, DiskFile, DiskLock, Space, WriteAccess};
 
@@ -72,10 +75,12 @@ impl Disk for OsDisk {
     }
 
     fn space(&self, dir: &Path) -> io::Result<Space> {
+        #[expect(clippy::disallowed_methods, reason = "this is the real disk")]
         let stat = rustix::fs::statvfs(dir)?;
         Ok(Space {
             total: stat.f_blocks.saturating_mul(stat.f_frsize),
             available: stat.f_bavail.saturating_mul(stat.f_frsize),
+            used: stat.f_blocks.saturating_sub(stat.f_bfree).saturating_mul(stat.f_frsize),
         })
     }
 
@@ -124,7 +129,7 @@ impl Disk for OsDisk {
 
     fn random_id(&self) -> io::Result<[u8; 16]> {
         let mut id = [0; 16];
-        File::open("/dev/urandom")?.read_exact(&mut id)?;
+        OsRng.try_fill_bytes(&mut id).map_err(io::Error::other)?;
         Ok(id)
     }
 }

@@ -532,8 +532,8 @@ impl Disk for SimDisk {
     fn space(&self, _dir: &Path) -> io::Result<Space> {
         let state = self.state.lock();
         let total = if state.has_quota { u64::from(u32::MAX) } else { state.capacity };
-        let available = total.saturating_sub(state.used());
-        Ok(Space { total, available })
+        let used = state.used();
+        Ok(Space { total, available: total.saturating_sub(used), used })
     }
 
     fn used(&self, dir: &Path) -> io::Result<u64> {

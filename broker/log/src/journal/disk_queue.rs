@@ -93,6 +93,7 @@ impl Drop for DiskQueue {
 }
 
 impl DiskThread {
+    #[expect(clippy::disallowed_methods, reason = "a simulation turns the threads off")]
     fn start(core: &Arc<JournalCore>) -> Result<Self, LogError> {
         let (writes, submitted) = mpsc::channel::<GroupWrite>();
         let outcomes = Arc::new(Outcomes::default());

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use std::time::Duration;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 
@@ -16,7 +17,7 @@ use super::stats::JournalStats;
 #[cfg(test)]
 use super::workers::ManualWorkers;
 use super::workers::Workers;
-use crate::disk::{Disk, DiskLock};
+use crate::disk::{Disk, DiskLock, Space};
 use crate::error::{LogError, io};
 use crate::format::JournalId;
 use crate::options::{JournalOptions, PartitionLogOptions};
@@ -264,6 +265,46 @@ impl Journal {
     /// If the journal stops, or has no space left.
     pub fn flush(&self) -> Result<(), LogError> {
         self.logs().iter().try_for_each(|log| log.flush())
+    }
+
+    /// The number of durable writes since it was opened, and how long the last one took.
+    #[must_use]
+    pub fn last_write(&self) -> (u64, Duration) {
+        let counters = &self.core.store.counters;
+        let count = counters.groups.load(Ordering::Relaxed);
+        (count, Duration::from_micros(counters.last_write_micros.load(Ordering::Relaxed)))
+    }
+
+    /// Makes the journal write soon, an empty group if nothing else waits, to measure an idle disk.
+    pub fn probe(&self) {
+        self.core.queue.request_probe();
+    }
+
+    /// The space of its file system.
+    ///
+    /// # Errors
+    ///
+    /// If the file system does not tell.
+    pub fn disk_space(&self) -> std::io::Result<Space> {
+        let store = &self.core.store;
+        store.disk.space(&store.options.dir)
+    }
+
+    /// Without threads: waits until something is queued for the writer.
+    pub async fn queued(&self) {
+        std::future::poll_fn(|context| self.core.queue.poll_wait(context)).await;
+    }
+
+    /// Without threads: encodes one group and offers it to followers. The next [`Self::step`] writes
+    /// it. False if there was nothing to write, or no space.
+    #[must_use]
+    pub fn begin_step(&self) -> bool {
+        self.workers.begin_step()
+    }
+
+    /// Without threads: notices that others have taken or freed space on the disk.
+    pub fn refresh_space(&self) {
+        let _ = self.core.store.refresh_space();
     }
 
     /// Without threads: writes one group. False if there was nothing to write, or no space.

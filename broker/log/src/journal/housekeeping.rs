@@ -111,7 +111,7 @@ impl Housekeeper {
         let now = store.clock.monotonic();
         if now >= self.producers_due {
             self.producers_due = now + HOUSEKEEPING_INTERVAL;
-            self.core.producers.check(&self.logs.all(), store.now_ms());
+            self.core.producers.check(&self.logs.all(), store.steady_ms());
         }
     }
 

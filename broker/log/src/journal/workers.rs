@@ -39,6 +39,7 @@ pub(crate) struct ManualWorkers {
 
 impl Workers {
     /// Takes the first file into use and starts both.
+    #[expect(clippy::disallowed_methods, reason = "a simulation turns the threads off")]
     pub(super) fn start(core: &Arc<JournalCore>, logs: &Arc<Logs>) -> Result<Self, LogError> {
         let mut writer = Writer::new(core)?;
         let mut ready = writer.roll(core)?;
@@ -76,6 +77,14 @@ impl Workers {
     pub(super) fn step(&self) -> bool {
         match self {
             Self::Manual(manual) => manual.step(),
+            Self::Threads(_) => false,
+        }
+    }
+
+    /// Encodes one group; false with threads.
+    pub(super) fn begin_step(&self) -> bool {
+        match self {
+            Self::Manual(manual) => manual.writer.lock().begin_step(&manual.core) == Progress::Made,
             Self::Threads(_) => false,
         }
     }

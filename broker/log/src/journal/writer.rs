@@ -57,6 +57,10 @@ pub(crate) enum Progress {
 pub(crate) struct Writer {
     waiting: VecDeque<QueuedLog>,
     recycles: Vec<u64>,
+    /// The next group is written even if it is empty.
+    has_probe: bool,
+    /// When a step that is taken in two parts has begun.
+    step_began: Option<Duration>,
     open: Option<OpenFile>,
     /// The cost of the largest entry that the open file had no room for.
     largest_cut: usize,
@@ -67,6 +71,9 @@ pub(crate) struct Writer {
     submitted: VecDeque<SubmittedGroup>,
     disk: DiskQueue,
 }
+
+/// A larger group counts as several writes, so that a busy disk does not look slow.
+const TIMED_BYTES: usize = 4 << 20;
 
 /// What is to be published when a group is durable.
 #[derive(Debug)]
@@ -91,6 +98,8 @@ impl Writer {
         Ok(Self {
             waiting: VecDeque::new(),
             recycles: Vec::new(),
+            has_probe: false,
+            step_began: None,
             open: None,
             largest_cut: 0,
             touched: HashMap::new(),
@@ -127,17 +136,39 @@ impl Writer {
 
     /// Writes one group and publishes it.
     pub(crate) fn step(&mut self, core: &JournalCore) -> Progress {
+        self.work(core, |this, roll| match roll {
+            Some(file) => this.roll_on_request(core, file),
+            None => this.write_group(core),
+        })
+    }
+
+    /// The part of a step before the disk: followers get the group, and the next step writes it.
+    pub(crate) fn begin_step(&mut self, core: &JournalCore) -> Progress {
+        let progress = self.work(core, |this, roll| match roll {
+            None if this.submitted.is_empty() => this.submit_or_roll(core),
+            _ => Ok(Progress::Made),
+        });
+        if progress == Progress::Made {
+            core.store.options.writing.start(*self.step_began.insert(core.store.clock.monotonic()));
+        }
+        progress
+    }
+
+    /// Takes what is queued, and calls `write` with the file to seal unless there is nothing to do.
+    fn work(
+        &mut self,
+        core: &JournalCore,
+        write: impl FnOnce(&mut Self, Option<u64>) -> Result<Progress, LogError>,
+    ) -> Progress {
         let roll = core.queue.take(&mut self.waiting, &mut self.recycles);
+        self.has_probe |= core.queue.take_probe();
         let is_idle = self.waiting.is_empty() && self.recycles.is_empty() && roll.is_none();
-        if core.is_stopped() || (is_idle && self.submitted.is_empty()) {
+        if core.is_stopped() || (is_idle && !self.has_probe && self.submitted.is_empty()) {
             return Progress::Idle;
         }
         // Everything that may hang counts: files are also taken into use and sealed here.
         core.store.options.writing.start(core.store.clock.monotonic());
-        let written = match roll {
-            Some(file) => self.roll_on_request(core, file),
-            None => self.write_group(core),
-        };
+        let written = write(self, roll);
         core.store.options.writing.stop();
         match written {
             Ok(progress) => progress,
@@ -191,12 +222,12 @@ impl Writer {
     }
 
     fn submit_next(&mut self, core: &JournalCore) -> Result<Gathered, LogError> {
-        let remaining = self.remaining(core);
+        let (remaining, is_probe) = (self.remaining(core), std::mem::take(&mut self.has_probe));
         if remaining < core.store.block {
             return Ok(Gathered::NoRoom);
         }
         let (entries, cut) = self.gather(core, remaining);
-        if entries.is_empty() && self.recycles.is_empty() {
+        if entries.is_empty() && self.recycles.is_empty() && !is_probe {
             return Ok(if cut { Gathered::NoRoom } else { Gathered::Nothing });
         }
         self.submit(core, entries).map(|()| Gathered::Submitted)
@@ -322,8 +353,13 @@ impl Writer {
         panics::point("journal writer");
         let Some(group) = self.submitted.pop_front() else { return Ok(()) };
         let (store, took) = (&core.store, self.disk.complete(core)?);
+        let took =
+            self.step_began.take().map_or(took, |at| store.clock.monotonic().saturating_sub(at));
         self.group_size.written(group.len, took);
         store.options.group_written.call(group.len, took);
+        let pieces = u32::try_from(group.len.div_ceil(TIMED_BYTES)).unwrap_or(u32::MAX);
+        let micros = u64::try_from((took / pieces).as_micros()).unwrap_or(u64::MAX);
+        store.counters.last_write_micros.store(micros, Ordering::Relaxed);
         Counters::add(&store.counters.groups, 1);
         store.options.durable_sequence.store(group.sequence.cast_signed(), Ordering::Relaxed);
         tracing::trace!(sequence = group.sequence, bytes = group.len, "group durable");

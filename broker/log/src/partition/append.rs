@@ -138,9 +138,8 @@ impl PartitionLog {
             max_timestamp: log_append_time.unwrap_or(header.max_timestamp),
             ..header
         };
-        let now_ms = self.core.store.now_ms();
-        let segment = inner.count_batch(&header, &batch, now_ms);
-        inner.apply(&header, marker, now_ms);
+        let segment = inner.count_batch(&header, &batch, self.core.store.now_ms());
+        inner.apply(&header, marker, self.core.store.steady_ms());
         let size = batch.len();
         inner.pending.push_batch(PendingBatch {
             bytes: batch,
@@ -205,7 +204,7 @@ impl PartitionLog {
         if !header.has_producer() {
             return Ok(None);
         }
-        let now_ms = self.core.store.now_ms();
+        let now_ms = self.core.store.steady_ms();
         let oldest = now_ms - inner.options.producer_expiration_ms;
         let table = inner.producers.get_or_insert_default();
         match table.admit(header, ongoing, oldest)? {

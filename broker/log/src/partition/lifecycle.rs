@@ -53,7 +53,7 @@ impl PartitionLog {
                 return Err(LogError::Stopped);
             }
             self.drop_everything(&mut inner);
-            inner.begin_at(log_start, checkpoint, self.core.store.now_ms());
+            inner.begin_at(log_start, checkpoint, self.core.store.steady_ms());
             // Only the state entry recreates the log. If the group is torn, that entry is not kept,
             // and the log is gone.
             let _ = inner.pending.push_change(PendingChange::Delete { metadata_index: 0 });

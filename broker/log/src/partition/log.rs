@@ -139,7 +139,7 @@ impl PartitionLog {
             clean_end,
         } = restored;
         producers.settle();
-        producers.mark_seen(core.store.now_ms());
+        producers.mark_seen(core.store.steady_ms());
         extents.shrink_to_fit();
         segments.shrink_to_fit();
         // Recovery may date the active segment by its records. One from the future must not delay its upload.
@@ -189,7 +189,7 @@ impl PartitionLog {
     }
 
     pub(crate) fn set_producers(&self, mut table: ProducerTable) {
-        table.mark_seen(self.core.store.now_ms());
+        table.mark_seen(self.core.store.steady_ms());
         let mut inner = self.inner.lock();
         inner.producers = (!table.is_empty()).then(|| Box::new(table));
         inner.await_recovered_markers();
@@ -329,7 +329,7 @@ impl PartitionLog {
     #[must_use]
     pub fn knows_producer(&self, producer_id: i64) -> bool {
         let inner = self.inner.lock();
-        let oldest_ms = self.core.store.now_ms() - inner.options.producer_expiration_ms;
+        let oldest_ms = self.core.store.steady_ms() - inner.options.producer_expiration_ms;
         inner.producers.as_ref().is_some_and(|table| table.knows(producer_id, oldest_ms))
     }
 

@@ -129,7 +129,7 @@ impl SealedSegment {
     /// If something it needs cannot be read.
     pub fn producers(&self) -> Result<Vec<ProducerState>, ReadError> {
         let mut states = self.log.replay_producers_to_border(self.info.end_offset)?.states();
-        let now_ms = self.log.core.store.now_ms();
+        let now_ms = self.log.core.store.steady_ms();
         let inner = self.log.inner.lock();
         if let Some(current) = &inner.producers {
             let oldest_ms = now_ms.saturating_sub(inner.options.producer_expiration_ms);

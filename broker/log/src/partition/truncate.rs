@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
+use strandline_protocol::invariant::{self, Violation};
 use strandline_protocol::record_batch::batch_headers;
 
 use super::journal_core::JournalCore;
@@ -81,7 +82,7 @@ impl PartitionLog {
             path: self.core.store.options.dir.clone(),
             source: std::io::Error::other(error),
         })?;
-        producers.mark_seen(self.core.store.now_ms());
+        producers.mark_seen(self.core.store.steady_ms());
         let ticket = {
             let mut inner = self.inner.lock();
             // A state after the entry that deletes the log would bring it back.
@@ -94,7 +95,7 @@ impl PartitionLog {
                 inner.producers = (!producers.is_empty()).then(|| Box::new(producers));
                 return Ok(());
             }
-            self.cut_end(&mut inner, end_offset);
+            self.cut_end(&mut inner, end_offset)?;
             inner.producers = (!producers.is_empty()).then(|| Box::new(producers));
             let entry = PendingChange::Truncate { end_offset, leader_epoch, effective_sequence: 0 };
             let _ = inner.pending.push_change(entry);
@@ -152,9 +153,13 @@ impl PartitionLog {
     }
 
     /// Cuts runs, extents, segments and epochs. `end_offset` is a batch boundary.
-    fn cut_end(&self, inner: &mut Inner, end_offset: i64) {
-        debug_assert!(end_offset >= inner.local_start, "I7: a truncation below the local start");
-        debug_assert!(inner.pending.batches.is_empty(), "I7: batches outlive a truncation");
+    fn cut_end(&self, inner: &mut Inner, end_offset: i64) -> Result<(), Violation> {
+        let (start, waiting) = (inner.local_start, inner.pending.batches.len());
+        invariant::check(end_offset >= start && waiting == 0, || {
+            format!(
+                "I7: a truncation to {end_offset} of a log from {start} with {waiting} waiting batches"
+            )
+        })?;
         let file = inner.open_file;
         inner.open_runs.retain(|run| run.base_offset < end_offset);
         if let Some(last) = inner.open_runs.last_mut()
@@ -171,6 +176,7 @@ impl PartitionLog {
         inner.generation += 1;
         inner.clean_end = inner.clean_end.min(end_offset);
         inner.forget_above();
+        Ok(())
     }
 }
 

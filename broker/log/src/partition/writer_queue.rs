@@ -1,6 +1,7 @@
 //! The queue of the writer.
 
 use std::collections::VecDeque;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -20,8 +21,24 @@ struct QueueState {
     recycles: Vec<u64>,
     /// The hot file that is to be sealed before it is full.
     roll: Option<u64>,
+    /// A group is to be written, even an empty one.
+    has_probe: bool,
     sleeping: bool,
     closed: bool,
+    /// The task that waits in place of the writer's thread.
+    task: Option<Waker>,
+}
+
+impl QueueState {
+    fn is_empty(&self) -> bool {
+        self.logs.is_empty() && self.recycles.is_empty() && self.roll.is_none() && !self.has_probe
+    }
+
+    /// Returns whether the writer's thread sleeps, and has to be notified.
+    fn end_sleep(&mut self) -> bool {
+        self.task.take().into_iter().for_each(Waker::wake);
+        std::mem::take(&mut self.sleeping)
+    }
 }
 
 impl WriterQueue {
@@ -37,7 +54,7 @@ impl WriterQueue {
     }
 
     pub(crate) fn wake_if_sleeping(&self) {
-        let was_sleeping = std::mem::take(&mut self.state.lock().sleeping);
+        let was_sleeping = self.state.lock().end_sleep();
         if was_sleeping {
             let _ = self.ready.notify_one();
         }
@@ -47,8 +64,17 @@ impl WriterQueue {
     pub(crate) fn push_recycles(&self, files: &[u64]) {
         let mut state = self.state.lock();
         state.recycles.extend_from_slice(files);
-        state.sleeping = false;
+        state.end_sleep();
         let _ = self.ready.notify_one();
+    }
+
+    pub(crate) fn request_probe(&self) {
+        self.state.lock().has_probe = true;
+        self.wake();
+    }
+
+    pub(crate) fn take_probe(&self) -> bool {
+        std::mem::take(&mut self.state.lock().has_probe)
     }
 
     /// Asks the writer to seal a hot file, if it is still the open one.
@@ -82,11 +108,7 @@ impl WriterQueue {
     /// `timeout` bounds the sleep of a writer that holds back entries for lack of space.
     pub(crate) fn wait(&self, timeout: Option<Duration>) -> bool {
         let mut state = self.state.lock();
-        while state.logs.is_empty()
-            && state.recycles.is_empty()
-            && state.roll.is_none()
-            && !state.closed
-        {
+        while state.is_empty() && !state.closed {
             state.sleeping = true;
             match timeout {
                 None => self.ready.wait(&mut state),
@@ -98,6 +120,16 @@ impl WriterQueue {
         }
         state.sleeping = false;
         !(state.closed && state.logs.is_empty() && state.recycles.is_empty())
+    }
+
+    /// As [`Self::wait`], for a task.
+    pub(crate) fn poll_wait(&self, context: &Context<'_>) -> Poll<()> {
+        let mut state = self.state.lock();
+        if state.is_empty() {
+            state.task = Some(context.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(())
     }
 
     pub(crate) fn close(&self) {
@@ -113,7 +145,7 @@ impl WriterQueue {
 
     pub(crate) fn wake(&self) {
         let mut state = self.state.lock();
-        state.sleeping = false;
+        state.end_sleep();
         let _ = self.ready.notify_all();
     }
 }

@@ -42,6 +42,8 @@ const IDLE_BUFFERS_MIN: usize = 16 << 20;
 pub(crate) struct Store {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
+    /// The wall clock minus the monotonic one, when the journal was opened.
+    steady_offset_ms: i64,
     pub(crate) options: JournalOptions,
     /// The largest batch that a leader accepts now.
     pub(crate) leader_batch_bytes_max: AtomicUsize,
@@ -70,6 +72,10 @@ pub(crate) struct Store {
     closing: AtomicBool,
 }
 
+fn monotonic_ms(clock: &dyn Clock) -> i64 {
+    i64::try_from(clock.monotonic().as_millis()).unwrap_or(i64::MAX)
+}
+
 impl Store {
     pub(crate) fn new(
         (disk, clock): (Arc<dyn Disk>, Arc<dyn Clock>),
@@ -95,6 +101,7 @@ impl Store {
             moving_footer: Mutex::new(()),
             work: Signal::default(),
             closing: AtomicBool::new(false),
+            steady_offset_ms: clock.unix_millis() - monotonic_ms(&*clock),
             disk,
             clock,
             options,
@@ -114,6 +121,12 @@ impl Store {
 
     pub(crate) fn now_ms(&self) -> i64 {
         self.clock.unix_millis()
+    }
+
+    /// The time by which producers expire. It ignores jumps of the wall clock, because a log that
+    /// forgets a producer too early appends its retries again (I11).
+    pub(crate) fn steady_ms(&self) -> i64 {
+        self.steady_offset_ms + monotonic_ms(&*self.clock)
     }
 
     /// The footer of a sealed file, which is pinned.

@@ -55,6 +55,27 @@ fn the_page_cache_fallback_serves_the_same() {
 }
 
 #[test]
+fn a_probe_is_a_write_that_changes_no_log() {
+    let disk = SimDisk::new(1, 64 << 20);
+    let (journal, _) = open(&disk, sim_options());
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    for tag in 0..300 {
+        let _ = append(&log, tag, 900);
+        journal.flush().unwrap();
+        let (writes, _) = journal.last_write();
+        journal.probe();
+        while journal.step() {}
+        assert_eq!(journal.last_write().0, writes + 1);
+    }
+    disk.crash_at(disk.steps());
+    drop((log, journal));
+    disk.crash();
+    let (journal, report) = open(&disk, sim_options());
+    assert!(report.scanned_files > 0 && !report.is_damaged(), "{report:?}");
+    assert_eq!(read_all(&journal.log(&tp(0)).unwrap(), 0).unwrap().len(), 300);
+}
+
+#[test]
 fn a_reader_of_a_deleted_log_finds_no_damage() {
     let dir = tempfile::tempdir().unwrap();
     let (journal, _) = open_os(dir.path(), false);

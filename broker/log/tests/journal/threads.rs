@@ -1,6 +1,8 @@
 //! Writer, housekeeping, readers and appenders at once, on a real directory: files are emptied,
 //! copied and recycled under the readers.
 
+#![expect(clippy::disallowed_methods, reason = "this test runs in real time")]
+
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use strandline_log::disk::sim::SimDisk;

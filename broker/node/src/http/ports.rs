@@ -31,7 +31,7 @@ use crate::stages::reachable;
 const LISTEN_BACKLOG: i32 = 4_096;
 
 /// The addresses of the ports that are open.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct HttpPorts {
     admin: Option<SocketAddr>,
     registry: Option<SocketAddr>,
@@ -47,6 +47,9 @@ impl HttpPorts {
         process: &Arc<Process>,
         clients: &[BoundListener],
     ) -> Result<Self, StartError> {
+        if !process.environment.has_own_process() {
+            return Ok(Self::default());
+        }
         let admin = bind(&process.settings, &ADMIN_LISTENER).await?;
         let registry = bind(&process.settings, &SCHEMA_REGISTRY_LISTENER).await?;
         let clients: Vec<&Listener> = clients.iter().map(|bound| &**bound.listener()).collect();

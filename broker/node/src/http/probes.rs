@@ -50,16 +50,17 @@ pub(super) fn serving(process: &Process) -> Result<&Metadata, String> {
         return Err(text.to_owned());
     }
     if *metadata.refuses_clients().borrow() {
-        let text =
-            "other brokers have taken over, because this one is cut off or its disk is full\n";
+        let text = "other brokers have taken over, because this one is cut off or its disk is full or slow\n";
         return Err(text.to_owned());
     }
     Ok(metadata)
 }
 
 async fn check_synced(metadata: &Metadata) -> Result<(), String> {
-    let is_current = metadata.try_catch_up().await;
-    let (topology, own) = (metadata.topology(), metadata.broker_id());
+    // A slow disk may never be current, and nothing waits for it.
+    let own = metadata.broker_id();
+    let is_current = metadata.topology().is_set_aside(own) || metadata.try_catch_up().await;
+    let topology = metadata.topology();
     if !is_current || !topology.is_live(own, Some(metadata.incarnation())) {
         return Err("catching up with the metadata\n".to_owned());
     }

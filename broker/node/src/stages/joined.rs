@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use strandline_broker::server::BoundListener;
 use strandline_health::{HealthMonitor, HealthOptions};
-use strandline_log::{GroupHook, Journal, JournalOptions, OsDisk, RecoveryReport};
+use strandline_log::{GroupHook, Journal, JournalOptions, RecoveryReport};
 use strandline_metadata::records::BrokerListener;
 use strandline_metadata::{ClusterOptions, Metadata, MetadataOptions, Registration, Reply};
 use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_resources::{PoolName, random_id};
 use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Inspecting, Users};
-use strandline_settings::Settings;
 use strandline_settings::broker_settings::BROKER_RACK;
 use strandline_settings::own_settings::{
     CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, CLUSTER_SLOT, JOURNAL_DIRECT_IO, JOURNAL_FILE_SIZE,
     JOURNAL_PREALLOC, METADATA_RESERVE, TIME_RESET,
 };
 use strandline_supervisor::Phase;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::Link;
 use tokio::sync::watch;
 
@@ -24,7 +24,6 @@ use super::{Process, reachable};
 use crate::discovery::{Discovery, own_address};
 use crate::discovery_reconciler::DiscoveryReconciler;
 use crate::ignored_denials::IgnoredDenials;
-use crate::last_write::last_write_ms;
 use crate::metrics::{JournalMetrics, LinkMetrics};
 use crate::own_health::OwnHealth;
 use crate::{StartError, cluster};
@@ -73,7 +72,7 @@ impl Joined {
             let reconciler = DiscoveryReconciler::new(store, Arc::clone(settings), stages)?;
             reconciler.start(join, process.readiness.clone(), supervisor);
         }
-        let cluster = cluster::listen(settings, process.node_id, incarnation, others)?;
+        let cluster = cluster::options(process, incarnation, others)?;
         let link = cluster.as_ref().map(|cluster| Arc::clone(&cluster.link));
         let (metadata, journal, recovery) = open(process, incarnation, cluster).await?;
         for tls in process.tls.all() {
@@ -95,7 +94,7 @@ impl Joined {
         });
         health.add(Arc::new(IgnoredDenials::new(Arc::clone(process), metadata.clone())));
         health.add(Arc::new(OwnHealth::new(Arc::clone(process), Arc::clone(&access.audit))));
-        let sizes = JournalMetrics::new(Arc::clone(&journal), &process.memory, settings.data_dir());
+        let sizes = JournalMetrics::new(Arc::clone(&journal), &process.memory);
         metrics.add_source(Box::new(sizes));
         metrics.add_source(Box::new(health.clone()));
         access.audit.metrics().into_iter().for_each(|source| metrics.add_source(source));
@@ -106,14 +105,16 @@ impl Joined {
 
     pub(super) async fn register(
         &self,
-        settings: &Settings,
+        process: &Process,
         bound: &[BoundListener],
     ) -> Result<(), StartError> {
+        let settings = &process.settings;
         let is_unnamed = |bound: &&BoundListener| {
             bound.listener().advertised.is_none() && bound.listener().bound.ip().is_unspecified()
         };
         let in_cluster = settings.get(&CLUSTER_LISTENER).is_some();
-        let own = in_cluster.then(own_address).flatten();
+        let own =
+            (in_cluster && bound.iter().any(|it| is_unnamed(&it))).then(own_address).flatten();
         if in_cluster
             && own.is_none()
             && let Some(bound) = bound.iter().find(is_unnamed)
@@ -149,7 +150,7 @@ impl Joined {
             journal_id: Uuid(self.journal.id().0),
             journal_sequence: self.recovery.last_sequence,
             journal_damaged: self.recovery.is_damaged(),
-            data_directory: strandline_replica::tier::directory_id(&settings.data_dir()),
+            data_directory: process.directory.id,
         };
         let registered =
             self.metadata.register(registration).await.map_err(StartError::Register)?;
@@ -166,7 +167,7 @@ impl Joined {
     /// Seals the journal and leaves the metadata group, after all jobs have stopped.
     pub(crate) async fn close(&self) {
         let (journal, audit) = (Arc::clone(&self.journal), Arc::clone(&self.access.audit));
-        let closing = tokio::task::spawn_blocking(move || {
+        let closing = spawn_blocking(move || {
             if let Err(error) = journal.close() {
                 tracing::error!(%error, "cannot close the journal");
             }
@@ -195,7 +196,7 @@ async fn open(
         // Log, snapshot and the space for the next one fit into the reserve.
         snapshot_log_bytes: (reserve / 4).min(SNAPSHOT_LOG_BYTES_MAX),
         reset_time: settings.get(&TIME_RESET),
-        written_ms: last_write_ms(&dir),
+        written_ms: process.directory.last_write_ms,
         journal_writing: Arc::clone(&process.writing),
         cluster,
         ..MetadataOptions::new(dir.join("metadata"), process.node_id, incarnation)
@@ -218,9 +219,10 @@ async fn open(
         metadata_reserve_bytes: reserve,
         ..JournalOptions::new(dir.join("journal"))
     };
-    let clock = Arc::clone(&process.clock);
-    let opening = tokio::task::spawn_blocking(move || {
-        Journal::open(Arc::new(OsDisk), clock, journal_options)
+    let environment = Arc::clone(&process.environment);
+    let metadata_options = environment.metadata_options(metadata_options);
+    let opening = spawn_blocking(move || {
+        environment.open_journal(environment.journal_options(journal_options))
     });
     let metadata = Metadata::start(metadata_options, Arc::clone(&process.clock));
     let (metadata, opened) = tokio::join!(metadata, opening);

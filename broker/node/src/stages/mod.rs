@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use strandline_admin_api::{Code, Result};
 
 pub(crate) use self::joined::{Access, Joined};
-pub(crate) use self::process::{Process, Readiness, bind, reachable};
+pub(crate) use self::process::{Process, Readiness, prepare_directory, reachable};
 pub(crate) use self::replicas::Replicas;
 pub(crate) use self::serving::{Outputs, Serving};
 pub(crate) use self::store::StoreServices;

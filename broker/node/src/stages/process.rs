@@ -1,14 +1,12 @@
 //! The first stage: what a node has before it has read any of its data.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_backup::{UNFINISHED, check_directory};
-use strandline_broker::server::BoundListener;
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_resources::{MemoryBudget, PoolName};
@@ -22,7 +20,7 @@ use super::Stages;
 use crate::diagnostics::Warnings;
 use crate::listener_tls::TlsListeners;
 use crate::metrics::{MetadataMetrics, ProcessMetrics};
-use crate::{StartError, predecessor};
+use crate::{DataDirectory, Environment, StartError};
 
 #[derive(Debug)]
 pub(crate) struct Process {
@@ -30,7 +28,10 @@ pub(crate) struct Process {
     pub(crate) settings: Arc<Settings>,
     /// `tier.read.only`. Such a replica changes no logs and objects: it follows a cluster that does.
     pub(crate) is_read_only: bool,
+    pub(crate) environment: Arc<dyn Environment>,
     pub(crate) clock: Arc<dyn Clock>,
+    /// As it was before this process wrote to it.
+    pub(crate) directory: DataDirectory,
     /// On the monotonic clock.
     pub(crate) started: Duration,
     pub(crate) metrics: Arc<Metrics>,
@@ -63,7 +64,12 @@ impl Readiness {
 }
 
 impl Process {
-    pub(crate) fn new(settings: Settings, clock: Arc<dyn Clock>, warnings: Warnings) -> Arc<Self> {
+    pub(crate) fn new(
+        settings: Settings,
+        environment: Arc<dyn Environment>,
+        warnings: Warnings,
+    ) -> Arc<Self> {
+        let clock = environment.clock();
         let metrics = Metrics::new(usize::try_from(settings.get(&METRICS_SERIES_MAX)).unwrap_or(0));
         let stages = Arc::<Stages>::default();
         metrics.add_source(Box::new(MetadataMetrics(Arc::clone(&stages))));
@@ -72,6 +78,8 @@ impl Process {
             node_id: settings.get(&NODE_ID),
             is_read_only: settings.get(&TIER_READ_ONLY),
             memory: MemoryBudget::new(settings.memory()),
+            directory: environment.data_directory(&settings.data_dir()),
+            environment,
             settings: Arc::new(settings),
             started: clock.monotonic(),
             clock,
@@ -107,7 +115,9 @@ pub(crate) fn reachable(mut address: SocketAddr) -> SocketAddr {
     address
 }
 
-fn prepare_directory(dir: &Path, is_read_only: bool) -> Result<(), StartError> {
+/// Creates the data directory, and checks that this broker may use it.
+pub(crate) fn prepare_directory(settings: &Settings) -> Result<(), StartError> {
+    let dir = &settings.data_dir();
     let failed = |source| StartError::Directory { dir: dir.to_owned(), source };
     if dir.join(UNFINISHED).exists() {
         return Err(StartError::UnfinishedRestore { dir: dir.to_owned() });
@@ -116,17 +126,5 @@ fn prepare_directory(dir: &Path, is_read_only: bool) -> Result<(), StartError> {
     let probe = dir.join(".writable");
     std::fs::write(&probe, b"").map_err(failed)?;
     std::fs::remove_file(&probe).map_err(failed)?;
-    check_directory(dir, is_read_only).map_err(StartError::Role)
-}
-
-/// Checks the data directory, and binds the listeners without accepting clients yet.
-pub(crate) async fn bind(settings: &Settings) -> Result<Vec<BoundListener>, StartError> {
-    prepare_directory(&settings.data_dir(), settings.get(&TIER_READ_ONLY))?;
-    predecessor::wait_for_exit(settings).await;
-    let mut bound = Vec::new();
-    for address in settings.listeners() {
-        let listener = BoundListener::bind(settings, &address).await;
-        bound.push(listener.map_err(StartError::Listen)?);
-    }
-    Ok(bound)
+    check_directory(dir, settings.get(&TIER_READ_ONLY)).map_err(StartError::Role)
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use strandline_backup::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
 use strandline_broker::server::BoundListener;
 use strandline_carrier::Carriers;
-use strandline_health::{ReplicaHealth, ReplicationStoreHealth};
+use strandline_health::{PeerHealth, ReplicaHealth, ReplicationStoreHealth};
 use strandline_log::LogError;
 use strandline_metering::Counters;
 use strandline_replica::compaction::Compactor;
 use strandline_replica::tier::{
     BrokerTier, DeletedTopics, DiskCache, RecoveryPointMeter, TierInventory, TierMetrics,
-    UntieredRetention, lacks_store,
+    TierSurroundings, UntieredRetention, lacks_store,
 };
 use strandline_replica::{
     Applier, AuditTopic, Balancer, BrokerLoads, Partitions, Replication, ReplicationUsage,
@@ -20,6 +20,7 @@ use strandline_resources::{PoolName, limit_tail_cache};
 use strandline_security::AuditLines;
 use strandline_settings::own_settings::{AUDIT_TOPIC, TIER_TAIL_INTERVAL};
 use strandline_supervisor::Phase;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::Tier;
 
 use super::{Joined, Process};
@@ -50,16 +51,10 @@ impl Replicas {
     ) -> Result<Self, StartError> {
         let Process { settings, clock, metrics, supervisor, .. } = process;
         let (metadata, journal) = (|| joined.metadata.clone(), || Arc::clone(&joined.journal));
-        joined.register(settings, bound).await?;
+        joined.register(process, bound).await?;
         let partitions = Arc::new(Partitions::default());
         let all = || Arc::clone(&partitions);
-        let loads = BrokerLoads::new(
-            settings.data_dir(),
-            metadata(),
-            journal(),
-            all(),
-            joined.link.clone(),
-        );
+        let loads = BrokerLoads::new(metadata(), journal(), all(), joined.link.clone());
         let replication = start_replication(process, joined, all(), loads.clone()).await?;
         // Before any partition needs them.
         let usage_counters = (!process.is_read_only)
@@ -67,15 +62,11 @@ impl Replicas {
         usage_counters.iter().for_each(|counters| metrics.set_meters(Arc::clone(counters) as _));
         let applier = open_partitions(process, joined, all(), replication.clone()).await?;
         let followed = process.is_read_only.then(Arc::<FollowedManifests>::default);
-        let tier = strandline_replica::tier::open(
-            settings,
-            &joined.metadata,
-            Arc::clone(clock),
-            process.pool_bytes(PoolName::ChunkCache),
-            process.pool_bytes(PoolName::ReadAhead),
-            followed.clone().map(|manifests| manifests as _),
-        )
-        .await?;
+        let manifests = followed.clone().map(|manifests| manifests as _);
+        let surroundings = tier_surroundings(process, joined);
+        let tier =
+            strandline_replica::tier::open(settings, &joined.metadata, surroundings, manifests);
+        let tier = tier.await?;
         let host = BrokerTier::new(all(), metadata(), journal(), Arc::clone(clock));
         if let Some(tier) = &tier {
             metrics.add_source(Box::new(TierMemoryReport::new(Arc::clone(tier), &process.memory)));
@@ -94,15 +85,21 @@ impl Replicas {
             tier: tier.clone(),
         };
         joined.health.add(Arc::new(health));
+        if let Some(replication) = replication.clone() {
+            let peers = PeerHealth { metadata: metadata(), replication, loads: loads.clone() };
+            joined.health.add(Arc::new(peers));
+        }
         apply_metadata::start(applier, all(), supervisor);
-        let (measured, limited) = (journal(), journal());
-        let limiting = limit_tail_cache(
-            process.memory.clone(),
-            move || measured.tail_cache_bytes(),
-            move |bytes| limited.limit_tail_cache(bytes),
-        );
-        supervisor.spawn("tail_cache", Phase::Background, limiting);
-        supervisor.spawn("wake_producers", Phase::Replication, all().wake_producers());
+        if process.environment.has_own_process() {
+            let (measured, limited) = (journal(), journal());
+            let limiting = limit_tail_cache(
+                process.memory.clone(),
+                move || measured.tail_cache_bytes(),
+                move |bytes| limited.limit_tail_cache(bytes),
+            );
+            supervisor.spawn("tail_cache", Phase::Background, limiting);
+            supervisor.spawn("wake_producers", Phase::Replication, all().wake_producers());
+        }
         supervisor.spawn("partition_events", Phase::Replication, all().summarize_events());
         let inventory = tier.clone().map(|tier| TierInventory::new(metadata(), tier));
         Ok(Self { partitions, loads, replication, host, tier, inventory, usage_counters, followed })
@@ -165,6 +162,18 @@ impl Replicas {
             clock: Arc::clone(&process.clock),
         };
         ReadOnlyReplica::start(options, &process.supervisor).await;
+    }
+}
+
+fn tier_surroundings(process: &Process, joined: &Joined) -> TierSurroundings {
+    TierSurroundings {
+        clock: Arc::clone(&process.clock),
+        store: process.environment.store(),
+        directory_id: process.directory.id,
+        machine_id: process.directory.machine_id,
+        disk_bytes: joined.journal.disk_space().ok().map(|space| space.total),
+        chunk_memory: process.pool_bytes(PoolName::ChunkCache),
+        read_ahead: process.pool_bytes(PoolName::ReadAhead),
     }
 }
 
@@ -232,7 +241,7 @@ async fn open_partitions(
     .with_replication(replication);
     process.metrics.add_source(Box::new(Arc::clone(&partitions)));
     process.metrics.add_source(Box::new(OfflinePartitionMetrics { metadata, partitions }));
-    let starting = tokio::task::spawn_blocking(move || (applier.start(), applier));
+    let starting = spawn_blocking(move || (applier.start(), applier));
     match starting.await.map_err(|error| StartError::Panicked(error.to_string()))? {
         // Something else took the disk's last space. It is tried again while clients are served.
         (Err(LogError::NoSpace), applier) => {

@@ -74,6 +74,7 @@ impl StoreServices {
 
         let (dir, direct_io) = (settings.data_dir(), settings.get(&JOURNAL_DIRECT_IO));
         let journal = JournalOptions { direct_io, ..JournalOptions::new(dir.clone()) };
+        let journal = process.environment.journal_options(journal);
         let drills =
             Drills::new(points(), partitions(), dir.join("drill"), journal.clone(), clock());
         let drills = Arc::new(drills);

@@ -91,7 +91,9 @@ impl Node {
         settings: &[&str],
     ) -> Self {
         let settings = load(dir.path(), settings);
-        let node = strandline_node::Node::start_with(settings, Warnings::default(), authorizer);
+        let system = Arc::new(strandline_node::System::default());
+        let node =
+            strandline_node::Node::start_in(system, settings, Warnings::default(), authorizer);
         let node = node.await.unwrap();
         let limit = Duration::from_secs(30);
         let connection = Connection::open(&node.bootstrap(), "test", limit).await.unwrap();

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::manual_moves::ManualMoves;
 use futures::stream::{self, StreamExt as _};
 use strandline_metadata::records::ReassignPartition;
 use strandline_metadata::{ProposeError, Refusal, Topology};
@@ -59,6 +60,9 @@ pub async fn handle(
         });
         let partitions = stream::iter(jobs).buffered(CONCURRENT_CHANGES).collect().await;
         responses.push(ReassignableTopicResponse { name, partitions });
+    }
+    if responses.iter().flat_map(|topic| &topic.partitions).any(|it| it.error_code == 0) {
+        ManualMoves::check(broker).await;
     }
     let refused = allowed.err();
     AlterPartitionReassignmentsResponse {

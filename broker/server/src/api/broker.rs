@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use super::manual_moves::ManualMoves;
 use strandline_activity::Clients;
 use strandline_backup::{PartitionRecovery, RestorePoints};
 use strandline_coordinator::GroupCoordinator;
@@ -98,6 +99,9 @@ pub struct Broker {
     pub(crate) producer_ids: ProducerIds,
     pub(crate) refusals: Refusals,
     pub(crate) markers_ahead: MarkersAhead,
+    /// APPEND and SUBTRACT read the old value of a config, so changes take turns.
+    pub(crate) altering_configs: tokio::sync::Mutex<()>,
+    pub manual_moves: Arc<ManualMoves>,
     pub originals: Originals,
     pub registry: Registry,
     pub(crate) namespace: Namespace,
@@ -184,6 +188,8 @@ impl Broker {
             producer_ids: ProducerIds::default(),
             refusals: Refusals::default(),
             markers_ahead: MarkersAhead::default(),
+            altering_configs: Default::default(),
+            manual_moves: Arc::default(),
             originals: Originals::new(&parts.memory, metrics.packing.unpacked_batches.clone()),
             namespace: Namespace,
             blocking: tenancy.shares(None).blocking.clone(),

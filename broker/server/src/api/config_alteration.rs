@@ -16,15 +16,11 @@ use strandline_settings::own_settings::BROKER_HELD;
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME, REMOTE_STORAGE_ENABLE};
 use strandline_settings::{Settings, reason_without_meaning, rules};
-use tokio::sync::Mutex;
 
 use super::api_error::{ApiError, proposed, wait_until_applied};
 use super::describe_configs::{ResourceType, configured_topic};
 use super::duplicates::count_occurrences;
 use super::{Broker, RequestContext, authorization};
-
-/// APPEND and SUBTRACT read the old value: one change at a time.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
 
 /// The changes of one resource.
 pub(super) struct Alteration<'a> {
@@ -79,7 +75,7 @@ async fn alter_one(
 ) -> Result<(), ApiError> {
     let name: &str = &alteration.resource_name;
     let (kind, changes) = authorized(broker, context, alteration)?;
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _one = broker.altering_configs.lock().await;
     let topology = broker.metadata.topology();
     let target =
         Target { settings: &broker.settings, topology: &topology, tenant: &context.tenant };

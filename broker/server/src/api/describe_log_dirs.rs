@@ -1,7 +1,7 @@
 //! DescribeLogDirs (key 35): the one data directory, its space, and the size of each partition in it.
 
 use std::collections::{BTreeMap, HashSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use strandline_protocol::TopicPartition;
@@ -31,7 +31,10 @@ pub async fn handle(
         partitions.collect::<HashSet<_>>()
     });
     let directory = log_dir(broker);
-    let (total_bytes, usable_bytes) = space(&directory);
+    let signed = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
+    let space = broker.journal.disk_space();
+    let (total_bytes, usable_bytes) =
+        space.map_or((-1, -1), |space| (signed(space.total), signed(space.available)));
     let result = DescribeLogDirsResult {
         log_dir: StrBytes::from(directory.to_string_lossy().into_owned()),
         topics: topics(broker, context, wanted.as_ref(), request.include_tiered),
@@ -46,16 +49,6 @@ pub async fn handle(
 pub(super) fn log_dir(broker: &Broker) -> PathBuf {
     let directory = broker.settings.data_dir();
     std::path::absolute(&directory).unwrap_or(directory)
-}
-
-/// Total and free bytes of the file system that holds the data; -1 if unknown.
-fn space(directory: &Path) -> (i64, i64) {
-    let Ok(stat) = rustix::fs::statvfs(directory) else {
-        return (-1, -1);
-    };
-    let bytes =
-        |blocks: u64| i64::try_from(blocks.saturating_mul(stat.f_frsize)).unwrap_or(i64::MAX);
-    (bytes(stat.f_blocks), bytes(stat.f_bavail))
 }
 
 /// The logs of this broker by topic and partition, restricted to `wanted`.

@@ -79,6 +79,7 @@ pub mod list_offsets;
 pub mod list_partition_reassignments;
 pub mod list_transactions;
 mod listener;
+mod manual_moves;
 pub mod metadata;
 mod metadata_freshness;
 mod named_user;

@@ -243,11 +243,12 @@ impl<'a> Append<'a> {
     ) -> Result<Prepared, Rejected> {
         let config = partition.topic().config();
         let produce_version = self.context.api_version;
-        let now_ms = self.broker.clock.unix_millis();
+        let (now_ms, cluster_ms) =
+            (self.broker.clock.unix_millis(), self.broker.metadata.cluster_now_ms());
         let decompresses =
             records.as_ref().is_some_and(|batch| batch_validation::decompresses(batch, &config));
         let validate = move || {
-            let rules = Rules { config: &config, produce_version, now_ms };
+            let rules = Rules { config: &config, produce_version, now_ms, cluster_ms };
             batch_validation::validate(records.as_ref(), rules)
         };
         let valid = if decompresses {
@@ -428,6 +429,11 @@ impl<'a> Append<'a> {
         let appended = self.append(partition, valid).await;
         appended.map_err(|code| match (code, attempt.and_then(Attempt::follows)) {
             (ErrorCode::OutOfOrderSequenceNumber, Some(predecessor)) => self.hold_back(predecessor),
+            // Another leader may have the batches in between, and producers do not retry that error.
+            (ErrorCode::OutOfOrderSequenceNumber, _) if !self.broker.metadata.may_coordinate() => {
+                let code = ErrorCode::NotLeaderOrFollower;
+                Rejected::new(code, error_message(code))
+            }
             _ => Rejected::new(code, error_message(code)),
         })
     }

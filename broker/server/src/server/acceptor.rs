@@ -63,6 +63,10 @@ pub(super) struct Connections {
 }
 
 impl Connections {
+    pub(super) fn next_id(&self) -> u64 {
+        self.next_id.fetch_add(1, Ordering::Relaxed)
+    }
+
     pub(super) fn open(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
@@ -148,15 +152,15 @@ async fn close_later(connections: Arc<Connections>, stream: TcpStream, delay: Du
 /// Does not accept clients yet.
 #[derive(Debug)]
 pub struct BoundListener {
-    socket: Socket,
-    backlog: i32,
+    /// With its backlog.
+    socket: Option<(Socket, i32)>,
     listener: Arc<Listener>,
 }
 
 /// A listener that accepts clients.
 #[derive(Debug)]
 pub struct Acceptor {
-    socket: TcpListener,
+    socket: Option<TcpListener>,
     listener: Arc<Listener>,
 }
 
@@ -193,7 +197,12 @@ impl BoundListener {
             Some(_) => settings.get(&SOCKET_LISTEN_BACKLOG_SIZE),
             None => LISTEN_BACKLOG,
         };
-        Ok(Self { socket, backlog, listener })
+        Ok(Self { socket: Some((socket, backlog)), listener })
+    }
+
+    /// A listener whose clients all come through [`Server::serve`](super::Server::serve).
+    pub fn without_socket(listener: Listener) -> Self {
+        Self { socket: None, listener: Arc::new(listener) }
     }
 
     pub fn listener(&self) -> &Arc<Listener> {
@@ -212,13 +221,16 @@ impl BoundListener {
     /// # Errors
     /// One line with address and reason.
     pub fn listen(self) -> Result<Acceptor, String> {
-        let Self { socket, backlog, listener } = self;
+        let Self { socket, listener } = self;
+        let Some((socket, backlog)) = socket else {
+            return Ok(Acceptor { socket: None, listener });
+        };
         let failed = |e: io::Error| {
             format!("cannot listen on {}: {}", listener.bound, bind_error_reason(&e))
         };
         socket.listen(backlog).map_err(failed)?;
         let socket = TcpListener::from_std(socket.into()).map_err(failed)?;
-        Ok(Acceptor { socket, listener })
+        Ok(Acceptor { socket: Some(socket), listener })
     }
 }
 
@@ -237,13 +249,14 @@ impl Acceptor {
         tasks: TaskTracker,
         shutdown: CancellationToken,
     ) {
+        let Some(socket) = self.socket else { return };
         let (listener, descriptors) = (self.listener, descriptors_for_connections());
         let admission =
             Arc::new(Admission { broker, listener, connections, tasks, shutdown, descriptors });
         let Admission { broker, listener, tasks, shutdown, .. } = &*admission;
         loop {
             let accepted = tokio::select! {
-                accepted = self.socket.accept() => accepted,
+                accepted = socket.accept() => accepted,
                 () = shutdown.cancelled() => return,
             };
             let (stream, peer) = match accepted {
@@ -345,7 +358,7 @@ async fn run(
         return;
     };
     let _ = stream.set_nodelay(true);
-    let connection_id = admitted.connections.next_id.fetch_add(1, Ordering::Relaxed);
+    let connection_id = admitted.connections.next_id();
     let context = RequestContext::new(connection_id, Arc::clone(&listener), peer, local);
     let shared = Arc::clone(&broker);
     let Broker { metrics, clock, audit, .. } = &*shared;

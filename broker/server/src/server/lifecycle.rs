@@ -1,13 +1,16 @@
 //! Starts and stops serving clients.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_supervisor::{Phase, Supervisor};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::task::TaskTracker;
 
 use super::acceptor::{Acceptor, Connections};
-use crate::api::Broker;
+use super::connection::Connection;
+use crate::api::{Broker, Listener, RequestContext};
 
 /// For running requests and unread responses.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
@@ -19,6 +22,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Server {
     broker: Arc<Broker>,
+    connections: Arc<Connections>,
+    first_listener: Arc<Listener>,
     tasks: TaskTracker,
 }
 
@@ -27,6 +32,7 @@ impl Server {
     pub fn start(broker: Arc<Broker>, acceptors: Vec<Acceptor>, supervisor: &Supervisor) -> Self {
         let (connections, tasks) = (Arc::new(Connections::default()), TaskTracker::new());
         broker.metrics.add_source(Box::new(Arc::clone(&connections)));
+        let first_listener = Arc::clone(acceptors[0].listener());
         for acceptor in acceptors {
             if let Some(tls) = acceptor.listener().tls.clone() {
                 broker.metrics.add_source(Box::new(Arc::clone(&tls)));
@@ -37,7 +43,28 @@ impl Server {
                 acceptor.serve(Arc::clone(&broker), connections, tasks.clone(), stopping);
             supervisor.spawn_graceful("acceptor", Phase::Clients, accepting);
         }
-        Self { broker, tasks }
+        Self { broker, connections, first_listener, tasks }
+    }
+
+    /// Serves a client that has no socket, as the first listener would without TLS, logins and
+    /// limits for connections.
+    pub fn serve(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        peer: SocketAddr,
+    ) {
+        let (broker, listener) = (Arc::clone(&self.broker), Arc::clone(&self.first_listener));
+        if broker.gate.is_closed() || broker.stopping.is_cancelled() {
+            return;
+        }
+        let (id, local) = (self.connections.next_id(), listener.bound);
+        let context = RequestContext::new(id, listener, peer, local);
+        self.tasks.spawn(async move {
+            let mut connection = Box::new(Connection::new(Arc::clone(&broker), stream, context));
+            let ended = connection.run(&broker.stopping).await;
+            broker.disconnected(id);
+            tracing::debug!(%peer, "connection ended: {ended}");
+        });
     }
 
     /// Waits for the running requests after that stop, and then closes all connections.

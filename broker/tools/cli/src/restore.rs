@@ -132,6 +132,7 @@ pub(super) fn new(
         data_dir: settings.data_dir(),
         broker_id: broker_id(settings),
         journal: journal(settings),
+        simulated_log: None,
         retention: Retention::of(settings),
         clock: Arc::clone(clock),
     }

@@ -10,9 +10,9 @@ use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
+use strandline_node::DataDirectory;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::SystemClock;
-use strandline_replica::tier::directory_id;
 use strandline_tiering::{
     Keys, StoreFaultClass, StoreLocation, StoreOptions, open_store, writer_of,
 };
@@ -49,7 +49,7 @@ impl OwnObjects {
     pub async fn find(url: &str, directories: &[PathBuf]) -> Result<Option<Self>> {
         let Some((store, cluster_id, writer)) = owner(url).await? else { return Ok(None) };
         ensure!(
-            directories.iter().any(|dir| dir.exists() && directory_id(dir) == writer),
+            directories.iter().any(|dir| dir.exists() && DataDirectory::read(dir).id == writer),
             "{url} has objects that `strandline dev` has not created for this data directory; \
              choose another prefix with --tier"
         );

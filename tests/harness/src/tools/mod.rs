@@ -114,6 +114,14 @@ pub fn nft() -> Result<PathBuf> {
     debian::program("nft", "nftables")
 }
 
+/// `strace`, which delays the writes of a broker.
+///
+/// # Errors
+/// When it can be neither found nor installed.
+pub fn strace() -> Result<PathBuf> {
+    debian::program("strace", "strace")
+}
+
 /// `mkfs.ext4`, for images that lose power.
 ///
 /// # Errors

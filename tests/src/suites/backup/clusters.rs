@@ -158,6 +158,36 @@ pub(super) fn older_disks(site: &mut Site) -> Result<()> {
     orders.expect(&site.start_restored(None)?, &records)
 }
 
+/// Two brokers have continued from disk snapshots. The third has seen more elections than they, so
+/// it wins the next one.
+pub(super) fn outvoted_history(site: &mut Site) -> Result<()> {
+    let mut nodes = found(site)?;
+    let orders = Topic::create(&nodes[0], "orders", &[NOT_TIERED])?;
+    orders.wait_for_replicas(&nodes)?;
+    for node in &nodes {
+        let config = std::fs::read_to_string(node.config())?;
+        let without_store = config.lines().filter(|line| !line.contains("tier.url"));
+        std::fs::write(node.config(), without_store.collect::<Vec<_>>().join("\n"))?;
+    }
+    nodes[..2].iter_mut().try_for_each(Node::snapshot_disk)?;
+    for _ in 0..6 {
+        nodes.iter_mut().try_for_each(Node::kill)?;
+        start_all(&mut nodes)?;
+    }
+    nodes[2].kill()?;
+    nodes[..2].iter_mut().try_for_each(Node::revert_disk)?;
+    start_all(&mut nodes[..2])?;
+    let records = orders.write(&nodes[0], "other")?;
+    nodes[..2].iter_mut().try_for_each(Node::kill)?;
+
+    nodes[1..].iter_mut().try_for_each(Node::spawn)?;
+    nodes[1].wait_for_log("a broker has another history")?;
+    nodes[0].start()?;
+    nodes[1].wait_until_ready()?;
+    nodes[2].wait_for_log("the other brokers have another history")?;
+    orders.expect(&nodes[1], &records)
+}
+
 /// Two brokers continue from disk snapshots and write restore points, while the third has
 /// acknowledged records that they lack.
 pub(super) fn two_histories(site: &mut Site) -> Result<()> {

@@ -100,6 +100,11 @@ impl Node {
         process.wait_for("it was ready", TIMEOUT, |line| line.starts_with("ready ").then_some(()))
     }
 
+    pub(super) fn wait_for_log(&self, text: &str) -> Result<()> {
+        let process = self.process.as_ref().context("the broker is down")?;
+        process.wait_for(text, TIMEOUT, |line| line.contains(text).then_some(()))
+    }
+
     /// Starts the broker, and waits until it exits with this reason.
     pub(super) fn start_in_vain(&self, reason: &str) -> Result<()> {
         let server = self.configured("server")?.timeout(TIMEOUT).finish()?;

@@ -14,7 +14,6 @@ mod history;
 mod ledger;
 mod operations;
 mod player;
-mod reference;
 mod shrink;
 mod world;
 
@@ -23,6 +22,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use strandline_harness::needs::Unavailable;
 use strandline_harness::{parallel, say};
+use strandline_reference as reference;
 
 use self::history::{History, ROUND, named};
 use self::ledger::Ledger;

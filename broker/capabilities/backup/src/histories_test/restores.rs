@@ -72,6 +72,7 @@ impl World {
     ) -> Result<(), String> {
         let site = &self.site;
         let restore = Restore {
+            simulated_log: None,
             store: Arc::clone(remains.backup.store()),
             at_ms: (!with_later).then_some(point.object.created_ms),
             data_dir: "/".into(),
@@ -80,8 +81,7 @@ impl World {
             retention: Retention::of(&site.settings),
             clock: Arc::clone(&site.clock),
         };
-        let tables = point.metadata.tables();
-        let journal = Arc::clone(&self.scratch);
+        let (tables, journal) = (point.metadata.tables(), Arc::clone(&self.scratch));
         journal.delete_logs(&TOPICS.map(tp), 0).unwrap();
         let mut logs = LogRestore::new(
             remains.backup.clone(),

@@ -9,6 +9,7 @@ use strandline_metadata::{Erasure, RestoredMetadata, StoreErasure, Tables, Topol
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
 use strandline_settings::topic_settings::{REMOTE_LOG_COPY_DISABLE, REMOTE_STORAGE_ENABLE};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
     BackupObject, BackupStore, Catalog, CommitOutcome, ErasureEntry, Erasures, ManifestChange,
@@ -87,8 +88,7 @@ impl Point {
             backup.read_point(object).await?;
         let name = object.key.to_string();
         let decoding = move || RestoredMetadata::decode(&snapshot, &name);
-        let metadata =
-            tokio::task::spawn_blocking(decoding).await.map_err(|_| TierError::Closed)?;
+        let metadata = spawn_blocking(decoding).await.map_err(|_| TierError::Closed)?;
         // The checksum of the point was right, so a newer version has written it.
         let metadata = metadata.map_err(|error| TierError::Invalid(error.to_string()))?;
         let keyed = |end: RestoreEnd| {

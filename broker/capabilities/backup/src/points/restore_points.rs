@@ -21,6 +21,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::Charge;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_RESTORE_INTERVAL;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Backoff, Job, JobSpec, Supervisor};
 use strandline_tiering::{
     BackupObject, BackupStore, Catalog, RestorePoint, StoreJob, TierError, UndoOwner,
@@ -315,7 +316,7 @@ impl RestorePoints {
         let snapshot = self.service.metadata.snapshot();
         let (_, bytes) = tokio::time::timeout(SNAPSHOT_TIMEOUT, snapshot).await??;
         let decode = move || RestoredMetadata::decode(&bytes, "new").map(|image| (bytes, image));
-        tokio::task::spawn_blocking(decode).await?
+        spawn_blocking(decode).await?
     }
 
     async fn put(

@@ -15,7 +15,7 @@ use futures::FutureExt as _;
 use object_store::ObjectStore;
 use strandline_admin_api::types::{CopyOutcome, GapKind};
 use strandline_log::JournalOptions;
-use strandline_metadata::{RestoredBy, level};
+use strandline_metadata::{RestoredBy, SimulatedLog, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
@@ -59,6 +59,8 @@ pub struct Restore {
     pub broker_id: i32,
     /// Its journal options; the directories in them are ignored.
     pub journal: JournalOptions,
+    /// Takes the place of the files of its Raft log.
+    pub simulated_log: Option<SimulatedLog>,
     /// Its retention settings.
     pub retention: Retention,
     /// The time of this machine.
@@ -308,7 +310,8 @@ impl Restore {
         let (broker_id, directory_id) = (self.broker_id, random_id());
         let broker =
             RestoredBy { broker_id, directory_id, tier_store_id: store_id, life, now_ms: now };
-        metadata.write(&self.data_dir.join(UNFINISHED).join("metadata"), broker, &offsets).await?;
+        let dir = self.data_dir.join(UNFINISHED).join("metadata");
+        metadata.write(&dir, broker, &offsets, self.simulated_log.as_ref()).await?;
         // From here on the former cluster can neither write nor delete.
         backup.take_over(store_id, now).await?;
         // Its collector deletes a point before the objects that only this point needs.

@@ -15,6 +15,7 @@ use strandline_metadata::{RestoredOffsets, Tables};
 use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::record_batch::{RecordBatch, batch_headers};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::{BackupStore, Catalog, NamedSegment, Tier, TierError, TierOptions};
 
 use crate::error::{RestoreError, is_damage};
@@ -462,20 +463,19 @@ pub(crate) async fn open_journal(
         ..options.clone()
     };
     let clock = Arc::clone(clock);
-    let opening =
-        tokio::task::spawn_blocking(move || Journal::open(Arc::new(OsDisk), clock, options));
+    let opening = spawn_blocking(move || Journal::open(Arc::new(OsDisk), clock, options));
     let (journal, _) = opening.await.unwrap_or(Err(LogError::Stopped))?;
     Ok(journal)
 }
 
 pub(crate) async fn close_journal(journal: Arc<Journal>) -> Result<(), RestoreError> {
-    let closing = tokio::task::spawn_blocking(move || journal.close()).await;
+    let closing = spawn_blocking(move || journal.close()).await;
     Ok(closing.unwrap_or(Err(LogError::Stopped))?)
 }
 
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, RestoreError> + Send + 'static,
 ) -> Result<T, RestoreError> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = spawn_blocking(work).await;
     done.unwrap_or(Err(RestoreError::Log(LogError::Stopped)))
 }

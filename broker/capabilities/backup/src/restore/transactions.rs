@@ -17,6 +17,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::{
     BatchError, BatchHeader, ControlRecord, RecordBatch, TransactionMarker,
 };
+use strandline_protocol::sabotage::{self, Sabotage};
 
 use crate::error::RestoreError;
 
@@ -141,7 +142,8 @@ impl RestoredTransactions {
         match control.flatten() {
             Some(ControlRecord::EndTransaction(marker))
                 if marker.decision_index > self.metadata_index
-                    && header.producer_id < LINKED_PRODUCER_IDS =>
+                    && header.producer_id < LINKED_PRODUCER_IDS
+                    && !sabotage::is_on(Sabotage::LaterCommits) =>
             {
                 let (id, epoch) = (header.producer_id, header.producer_epoch);
                 if marker.committed {

@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -17,8 +17,10 @@ use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 use strandline_replica::Partition;
 use strandline_replica::tier::BrokerTier;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 use strandline_tiering::{StoreJob, TailObject, TailRange, Tier, TierError};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::records::StoredEnd;
@@ -101,10 +103,10 @@ impl TailUploads {
         // What the broker had at its start is uploaded too.
         let (mut written, mut stored) = (0, None);
         let check_interval = interval / SIZE_CHECKS_PER_INTERVAL;
-        let mut due = tokio::time::Instant::now() + interval;
+        let mut due = Instant::now() + interval;
         loop {
             job.pause(check_interval).await;
-            let began = tokio::time::Instant::now();
+            let began = Instant::now();
 
             // The metadata may have named a new store, or made this broker a leader.
             let now = (self.host.journal_bytes(), self.metadata.topology().index);
@@ -358,7 +360,7 @@ fn objects<'a>(
         if packer.is_done() || has_failed.load(Ordering::Relaxed) {
             return None;
         }
-        let packing = tokio::task::spawn_blocking(move || {
+        let packing = spawn_blocking(move || {
             let mut object = packer.next();
             object.iter_mut().for_each(|object| object.compress_until(deadline));
             (object, packer)

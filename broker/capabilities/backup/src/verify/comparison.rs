@@ -8,6 +8,7 @@ use bytes::Bytes;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::{BatchHeader, batch_headers};
 use strandline_replica::{Partition, Partitions};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use crate::points::store_service::StoreService;
@@ -129,6 +130,6 @@ impl Comparison {
             return read.ok().map(|records| records.to_bytes());
         }
         let end = end.max(partition.high_watermark());
-        tokio::task::spawn_blocking(move || log.batches(start, end).next()?.ok()).await.ok()?
+        spawn_blocking(move || log.batches(start, end).next()?.ok()).await.ok()?
     }
 }

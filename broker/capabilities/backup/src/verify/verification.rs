@@ -13,6 +13,7 @@ use strandline_metadata::records::SetConfigs;
 use strandline_metadata::{DrillRecord, Topic};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::{TierInventory, selects_topic};
+use strandline_supervisor::host::file_io;
 use strandline_supervisor::{JobSpec, Supervisor};
 use strandline_tiering::{
     BackupObject, BackupStore, CheckedObject, Due, ErrorKind, ScrubSchedule, StoreJob, TailRange,
@@ -66,7 +67,8 @@ pub async fn verify(
     // The next restore point does without a damaged tail or point, so those leave no finding.
     let has_passed = run.damaged == 0;
     let notes = StoreJob::Scrub.run(run.backup().boxed()).await?;
-    let _ = tokio::fs::remove_file(&file).await;
+    let finished = file.clone();
+    let _ = file_io(|| std::fs::remove_file(finished)).await;
     // So every broker's health report has the result, also after a restart.
     if !has_passed || run.topic.is_none() {
         let result = DrillRecord { time_ms, has_passed };

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use strandline_protocol::TopicPartition;
+use strandline_supervisor::host::file_io;
 
 /// An older cursor is ignored, because the store may have changed since.
 const AGE_MAX_MS: i64 = 24 * 3_600_000;
@@ -28,21 +29,24 @@ impl Cursor {
 
     /// The cursor of a recent verification of the same `topic`.
     pub(crate) async fn read(file: &Path, topic: &str, now_ms: i64) -> Option<Self> {
-        let cursor = Self::parse(&tokio::fs::read_to_string(file).await.ok()?)?;
+        let file = file.to_owned();
+        let cursor = Self::parse(&file_io(|| std::fs::read_to_string(file)).await.ok()?)?;
         (cursor.topic == topic && (0..AGE_MAX_MS).contains(&(now_ms - cursor.began_ms)))
             .then_some(cursor)
     }
 
     /// Without the file, the next verification only starts from the beginning.
     pub(crate) async fn write(&self, file: &Path) {
-        if let Some(dir) = file.parent() {
-            let _ = tokio::fs::create_dir_all(dir).await;
-        }
         let Self { began_ms, tp, offset, objects, bytes, topic } = self;
         let TopicPartition { topic_id, partition } = tp;
         let line =
             format!("{began_ms} {topic_id} {partition} {offset} {objects} {bytes} {topic}\n");
-        let _ = tokio::fs::write(file, line).await;
+        let file = file.to_owned();
+        let writing = file_io(move || {
+            file.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+            std::fs::write(file, line)
+        });
+        let _ = writing.await;
     }
 
     fn parse(line: &str) -> Option<Self> {

@@ -2,6 +2,8 @@
 //! describes: a refusal has the status 429 and the `X-RateLimit-` headers, and its `Retry-After` has
 //! the seconds until the window ends.
 
+#![expect(clippy::disallowed_methods, reason = "this test runs in real time")]
+
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

@@ -35,6 +35,7 @@ struct TenantForwarder {
 impl Broker {
     /// The process exits when the socket closes, which is how it learns of the broker's end. Nothing
     /// is lost by that: files count only once they are committed.
+    #[expect(clippy::disallowed_methods, reason = "the table writer is not a node")]
     pub(crate) fn connect(socket: std::os::unix::net::UnixStream) -> io::Result<Self> {
         socket.set_nonblocking(true)?;
         let (incoming, mut sending) = UnixStream::from_std(socket)?.into_split();

@@ -198,6 +198,9 @@ objects! {
         total_bytes: Option<u64>,
         /// Why it moves, for people.
         reason: String,
+        /// Set if the partition grows faster than it may be copied. The move ends only with a
+        /// `balancer.rate` above this number of bytes per second.
+        needed_rate: Option<u64>,
     }
 
     /// A broker that is to have no replicas.

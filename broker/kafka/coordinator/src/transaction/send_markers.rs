@@ -7,6 +7,7 @@ use futures::future::join_all;
 use strandline_log::TransactionEnd;
 use strandline_metadata::records::{CompleteTransaction, TransactionRecord};
 use strandline_metadata::{ProposeError, TransactionState};
+use strandline_protocol::sabotage::{self, Sabotage};
 use strandline_supervisor::Backoff;
 use strandline_supervisor::spawn_owned;
 
@@ -63,7 +64,7 @@ impl TransactionCoordinator {
             };
             changes.mark_unchanged();
             self.deliver(id, &end, &mut left).await;
-            if left.is_empty() {
+            if left.is_empty() || sabotage::is_on(Sabotage::MarkersOnce) {
                 let command = CompleteTransaction {
                     shard,
                     shard_epoch,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strandline_log::compaction::{Compaction, CompactionError, CompactionOptions, Progress};
+use strandline_supervisor::host::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 
 use super::compactor::{Compactor, Failure, Pass, Place, ms};
@@ -48,7 +49,7 @@ impl Compactor {
             }
         };
         // An abandoned pass removes its file from the disk.
-        let dropped = tokio::task::spawn_blocking(move || drop(running.lock().take()));
+        let dropped = spawn_blocking(move || drop(running.lock().take()));
         let done = dropped.await.map_err(|_| CompactionError::Interrupted).and(done);
         done.map_err(|error| match error {
             CompactionError::Interrupted | CompactionError::NoSpace => {

@@ -52,7 +52,21 @@ impl Partition {
         end: i64,
         reset_to: Option<(i64, Checkpoint)>,
     ) -> Result<Option<i64>, LogError> {
-        let Some(truncation) = self.state.lock().replica.begin_truncation(session, end) else {
+        let truncated = self.try_truncate(session, end, reset_to);
+        if let Err(LogError::Violation(violation)) = truncated {
+            self.stop(violation);
+            return Ok(None);
+        }
+        truncated
+    }
+
+    fn try_truncate(
+        &self,
+        session: i32,
+        end: i64,
+        reset_to: Option<(i64, Checkpoint)>,
+    ) -> Result<Option<i64>, LogError> {
+        let Some(truncation) = self.state.lock().replica.begin_truncation(session, end)? else {
             return Ok(None);
         };
         let is_new = reset_to.is_some();

@@ -5,11 +5,12 @@ mod following;
 mod leading;
 mod packing;
 mod recovering;
+mod stopping;
 
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use strandline_log::{
     AppendError, AppendOrigin, Appended, LogObserver, PartitionLog, TransactionEnd,
 };
 use strandline_metrics::Measure;
+use strandline_protocol::invariant::{self, Violation};
 use strandline_protocol::record_batch::original_bytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 
@@ -127,6 +129,7 @@ pub struct Partition {
     wanted_clean_end: AtomicI64,
     /// Whether the journal, and the store, are to lose their records below the log start.
     pub(crate) wants_clean_start: [AtomicBool; 2],
+    violation: OnceLock<Box<Violation>>,
     disk_space: DiskSpace,
     pub packer: Packer,
     pub traffic: TrafficCounter,
@@ -169,6 +172,7 @@ impl Partition {
             has_lost_records: AtomicBool::new(false),
             wanted_clean_end: AtomicI64::new(0),
             wants_clean_start: Default::default(),
+            violation: OnceLock::new(),
             disk_space: DiskSpace::default(),
             packer: Packer::default(),
             traffic: TrafficCounter::default(),
@@ -548,6 +552,18 @@ impl Partition {
         self.state.lock().replica.is_ready_for(successor, end)
     }
 
+    pub(super) fn has_followers(&self) -> bool {
+        self.with_leader(|leader| leader.followers().next().is_some())
+    }
+
+    /// Whether an in-sync follower lacks records of this leader.
+    pub(super) fn is_ahead_of_isr(&self) -> bool {
+        let end = self.log.log_end_offset();
+        self.with_leader(|leader| {
+            leader.followers().filter_map(|id| leader.follower_end(id)).any(|it| it < end)
+        })
+    }
+
     pub(super) fn has_in_sync_follower(&self, replica: i32) -> bool {
         self.with_leader(|leader| leader.follower_end(replica).is_some())
     }
@@ -613,6 +629,12 @@ impl Partition {
         };
         let durable = leader.local_durable();
         // A read-only replica, which takes no appends, resets its log while it leads.
+        let is_safe = high_watermark <= durable.max(self.high_watermark()) || !self.takes_appends();
+        let describe = || format!("I6: the high watermark passes the durable records: {leader:?}");
+        if let Err(violation) = invariant::check(is_safe, describe) {
+            drop(state);
+            return self.stop(violation);
+        }
         debug_assert!(
             high_watermark <= self.log.log_end_offset() || !self.takes_appends(),
             "I6: the high watermark {high_watermark} is beyond the log"

@@ -12,20 +12,35 @@ use strandline_protocol::codec::{CodecError, Message, Reader, Records, Request, 
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct LoadRequest {
+    pub is_brief: bool,
+    pub slow_brokers: Vec<i32>,
 }
 
 impl LoadRequest {
     pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
         let f = true;
         let mut s = Self::default();
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.is_brief = r.bool()?,
+                    1 => s.slow_brokers = r.array(f, "slow_brokers", |r| Ok(r.i32()?))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
     pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
         let f = true;
         let s = self;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.is_brief) + u32::from(!s.slow_brokers.is_empty()));
+            if s.is_brief { w.tagged_field(0, |w| { w.bool(s.is_brief); Ok(()) })?; }
+            if !s.slow_brokers.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.slow_brokers, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -34,6 +49,8 @@ impl LoadRequest {
 impl LoadRequest {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
+        s.is_brief = g.bool();
+        s.slow_brokers = (0..g.count()).map(|_| g.i32()).collect();
         let _ = (g, v);
         s
     }
@@ -73,6 +90,9 @@ pub struct LoadAnswer {
     pub is_full: bool,
     pub traffic: Vec<PartitionTraffic>,
     pub is_measured: bool,
+    pub write_micros: i64,
+    pub outgrown: Vec<OutgrownPartition>,
+    pub needed_rate: i64,
 }
 
 impl LoadAnswer {
@@ -89,6 +109,9 @@ impl LoadAnswer {
                     1 => s.is_full = r.bool()?,
                     2 => s.traffic = r.array(f, "traffic", |r| Ok(PartitionTraffic::read(r, v)?))?,
                     3 => s.is_measured = r.bool()?,
+                    4 => s.write_micros = r.i64()?,
+                    5 => s.outgrown = r.array(f, "outgrown", |r| Ok(OutgrownPartition::read(r, v)?))?,
+                    6 => s.needed_rate = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -104,11 +127,14 @@ impl LoadAnswer {
         w.i64(s.free_bytes);
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.refused.is_empty()) + u32::from(s.is_full) + u32::from(!s.traffic.is_empty()) + u32::from(s.is_measured));
+            w.unsigned_varint(u32::from(!s.refused.is_empty()) + u32::from(s.is_full) + u32::from(!s.traffic.is_empty()) + u32::from(s.is_measured) + u32::from(s.write_micros != 0) + u32::from(!s.outgrown.is_empty()) + u32::from(s.needed_rate != 0));
             if !s.refused.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.refused, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.is_full { w.tagged_field(1, |w| { w.bool(s.is_full); Ok(()) })?; }
             if !s.traffic.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.traffic, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.is_measured { w.tagged_field(3, |w| { w.bool(s.is_measured); Ok(()) })?; }
+            if s.write_micros != 0 { w.tagged_field(4, |w| { w.i64(s.write_micros); Ok(()) })?; }
+            if !s.outgrown.is_empty() { w.tagged_field(5, |w| { w.array(f, &s.outgrown, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+            if s.needed_rate != 0 { w.tagged_field(6, |w| { w.i64(s.needed_rate); Ok(()) })?; }
         }
         Ok(())
     }
@@ -125,6 +151,9 @@ impl LoadAnswer {
         s.is_full = g.bool();
         s.traffic = (0..g.count()).map(|_| PartitionTraffic::sample(g, v)).collect();
         s.is_measured = g.bool();
+        s.write_micros = g.i64();
+        s.outgrown = (0..g.count()).map(|_| OutgrownPartition::sample(g, v)).collect();
+        s.needed_rate = g.i64();
         let _ = (g, v);
         s
     }
@@ -270,6 +299,43 @@ impl PartitionTraffic {
     }
 }
 
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct OutgrownPartition {
+    pub topic_id: Uuid,
+    pub partition: i32,
+}
+
+impl OutgrownPartition {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.partition = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.i32(s.partition);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl OutgrownPartition {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.partition = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
 impl Message for LoadAnswer {
     const NAME: &'static str = "LoadAnswer";
     const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
@@ -298,6 +364,7 @@ impl LoadAnswer {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct ReachRequest {
     pub brokers: Vec<i32>,
+    pub both_ports: bool,
 }
 
 impl ReachRequest {
@@ -305,7 +372,15 @@ impl ReachRequest {
         let f = true;
         let mut s = Self::default();
         s.brokers = r.array(f, "brokers", |r| Ok(r.i32()?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.both_ports = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -313,7 +388,10 @@ impl ReachRequest {
         let f = true;
         let s = self;
         w.array(f, &s.brokers, |w, x| { w.i32(*x); Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.both_ports));
+            if s.both_ports { w.tagged_field(0, |w| { w.bool(s.both_ports); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -323,6 +401,7 @@ impl ReachRequest {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.brokers = (0..g.count()).map(|_| g.i32()).collect();
+        s.both_ports = g.bool();
         let _ = (g, v);
         s
     }
@@ -356,6 +435,7 @@ impl ReachRequest {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct ReachAnswer {
     pub reached: Vec<i32>,
+    pub is_stopping: bool,
 }
 
 impl ReachAnswer {
@@ -363,7 +443,15 @@ impl ReachAnswer {
         let f = true;
         let mut s = Self::default();
         s.reached = r.array(f, "reached", |r| Ok(r.i32()?))?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.is_stopping = r.bool()?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -371,7 +459,10 @@ impl ReachAnswer {
         let f = true;
         let s = self;
         w.array(f, &s.reached, |w, x| { w.i32(*x); Ok(()) })?;
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(s.is_stopping));
+            if s.is_stopping { w.tagged_field(0, |w| { w.bool(s.is_stopping); Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -381,6 +472,7 @@ impl ReachAnswer {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.reached = (0..g.count()).map(|_| g.i32()).collect();
+        s.is_stopping = g.bool();
         let _ = (g, v);
         s
     }

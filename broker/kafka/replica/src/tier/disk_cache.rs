@@ -11,6 +11,7 @@ use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::clock::Clock;
 use strandline_settings::own_settings::TIER_LOCAL_DISK_PERCENT;
 use strandline_settings::{Settings, TopicConfig};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 use strandline_tiering::Tier;
 
@@ -69,7 +70,7 @@ impl DiskCache {
                 due_bytes = stats.bytes_written + step;
                 // On a thread of its own, so that no request waits while all partitions are visited.
                 let this = Arc::clone(&self);
-                let measuring = tokio::task::spawn_blocking(move || this.measure(&stats));
+                let measuring = spawn_blocking(move || this.measure(&stats));
                 // After a panic, the process stops.
                 let Ok((disk, cached)) = measuring.await else { return };
                 let (is_evicting, limited) =

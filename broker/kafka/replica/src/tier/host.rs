@@ -10,7 +10,9 @@ use strandline_metadata::records::SetLogStart;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::Uuid;
+use strandline_protocol::invariant::{self, Violation};
 use strandline_settings::TopicConfig;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::{
     LedPartition, LocalBackfill, OtherReplicas, RetainedSegment, RetentionSettings, SegmentSource,
     TierError, TierHost, TierMode,
@@ -293,7 +295,7 @@ impl BrokerTier {
             log.roll();
         }
         let set = move || log.set_log_start_offset(offset, index);
-        let set = tokio::task::spawn_blocking(set).await;
+        let set = spawn_blocking(set).await;
         set.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
     }
 }
@@ -365,6 +367,12 @@ impl TierHost for BrokerTier {
             .map_err(|reason| TierError::CommitUnknown { tp, reason })
     }
 
+    fn stop(&self, tp: TopicPartition, violation: Violation) {
+        if let Some(partition) = self.partitions.get(&tp) {
+            partition.stop(violation);
+        }
+    }
+
     fn seal(&self, tp: TopicPartition) {
         if let Some(log) = self.journal.log(&tp) {
             log.roll();
@@ -376,16 +384,13 @@ impl TierHost for BrokerTier {
             return Ok(());
         };
         let index = self.metadata.applied_index();
-        debug_assert!(
-            {
-                // A deleted topic has no manifest.
-                let state = self.metadata.tables().partition_state(&tp);
-                state.manifest_version == 0
-                    || below <= state.tiered_end_offset.max(state.log_start_offset)
-            },
-            "I21: no committed entry covers {tp} below {below}"
-        );
-        let dropped = tokio::task::spawn_blocking(move || log.drop_local_below(below, index)).await;
+        let state = self.metadata.tables().partition_state(&tp);
+        let covered = state.tiered_end_offset.max(state.log_start_offset);
+        // A deleted topic has no manifest.
+        invariant::check(state.manifest_version == 0 || below <= covered, || {
+            format!("I21: a deletion up to {below}, but committed entries cover only {covered}")
+        })?;
+        let dropped = spawn_blocking(move || log.drop_local_below(below, index)).await;
         let reason = match dropped {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(error)) => error.to_string(),

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use strandline_log::{Backfill, LogError, PartitionLog};
 use strandline_protocol::TopicPartition;
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::{LocalBackfill, TierError};
 
 /// One part of a log that is written back to the journal, in front of what is there.
@@ -66,10 +67,10 @@ impl LocalBackfill for LocalRestore {
 impl Drop for LocalRestore {
     /// An unfinished part is removed from the disk.
     fn drop(&mut self) {
-        if let (Some(front), Ok(runtime)) =
-            (self.front.take(), tokio::runtime::Handle::try_current())
+        if let Some(front) = self.front.take()
+            && tokio::runtime::Handle::try_current().is_ok()
         {
-            drop(runtime.spawn_blocking(move || drop(front)));
+            drop(spawn_blocking(move || drop(front)));
         }
     }
 }
@@ -78,7 +79,7 @@ async fn blocking<T: Send + 'static>(
     tp: TopicPartition,
     work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
 ) -> Result<T, TierError> {
-    let reason = match tokio::task::spawn_blocking(work).await {
+    let reason = match spawn_blocking(work).await {
         Ok(Ok(done)) => return Ok(done),
         Ok(Err(error)) => error.to_string(),
         Err(error) => error.to_string(),

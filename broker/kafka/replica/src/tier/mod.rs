@@ -31,6 +31,6 @@ pub use manifests::{MetadataManifests, manifest};
 pub use metrics::TierMetrics;
 pub use missing_store::{NO_STORE, lacks_store};
 pub use offload::{OffloadError, offload, offload_refusal};
-pub use open::{TierOpenError, directory_id, open};
+pub use open::{TierOpenError, TierSurroundings, open};
 pub use recovery_point::{RecoveryPoint, RecoveryPointMeter};
 pub use untiered_retention::{UntieredRetention, retention_interval};

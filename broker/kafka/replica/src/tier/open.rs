@@ -3,8 +3,9 @@
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
+use object_store::ObjectStore;
 use strandline_metadata::Metadata;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
@@ -15,6 +16,7 @@ use strandline_settings::own_settings::{
     TIER_UPLOAD_MEMORY, TIER_URL,
 };
 use strandline_settings::{ConfigSource, Profile, Settings};
+use strandline_supervisor::host::spawn_blocking;
 use strandline_tiering::cache::remove_if_larger;
 use strandline_tiering::store::{Locator as _, MovingStore, ReadOnlyStore};
 use strandline_tiering::{
@@ -58,8 +60,24 @@ pub enum TierOpenError {
     },
 }
 
-/// Opens the tier, or `None` if no store is configured. `chunk_memory` and `read_ahead` are the
-/// bytes that the memory budget gives. A read-only replica has the manifests that it has `followed`.
+/// What the tier gets from its broker.
+#[derive(Debug)]
+pub struct TierSurroundings {
+    pub clock: Arc<dyn Clock>,
+    /// Takes the place of the store that `tier.url` names.
+    pub store: Option<Arc<dyn ObjectStore>>,
+    /// See [`TierOptions::writer`].
+    pub directory_id: Uuid,
+    /// See [`TierOptions::machine`].
+    pub machine_id: Uuid,
+    /// The size of the data directory's file system, if it is known.
+    pub disk_bytes: Option<u64>,
+    /// The bytes that the memory budget gives.
+    pub chunk_memory: usize,
+    pub read_ahead: usize,
+}
+
+/// Opens the tier, or `None` if no store is configured. A read-only replica has the manifests that it has `followed`.
 ///
 /// # Errors
 /// If the setting names no store, a directory cannot be used or created, or the store immediately
@@ -68,14 +86,13 @@ pub enum TierOpenError {
 pub async fn open(
     settings: &Settings,
     metadata: &Metadata,
-    clock: Arc<dyn Clock>,
-    chunk_memory: usize,
-    read_ahead: usize,
+    surroundings: TierSurroundings,
     followed: Option<Arc<dyn ManifestLog>>,
 ) -> Result<Option<Arc<Tier>>, TierOpenError> {
     let Some(url) = settings.get(&TIER_URL) else {
         return Ok(None);
     };
+    let TierSurroundings { clock, store, disk_bytes, chunk_memory, .. } = surroundings;
     let locator = StoreLocator::new(metadata.clone(), url);
     let url = locator.locations().current;
     if url != locator.configured() {
@@ -95,7 +112,10 @@ pub async fn open(
     // A request that has to open a connection pays for two handshakes and a slow start.
     options.idle_connections =
         IDLE_CONNECTIONS_MIN.max(defaults.upload_bytes / defaults.part_bytes);
-    let store = open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?;
+    let store = match store {
+        Some(store) => store,
+        None => open_store(&location, &options, Arc::clone(&clock)).await.map_err(failed)?,
+    };
     let is_private =
         matches!(&location, StoreLocation::Directory(dir) if is_private(settings, dir));
     let create = settings.get(&TIER_CREATE_BUCKET);
@@ -103,14 +123,14 @@ pub async fn open(
         .then(|| Bucket::new(location, options, create));
 
     let options = TierOptions {
-        chunk_cache: chunk_cache(settings, chunk_memory).await,
+        chunk_cache: chunk_cache(settings, chunk_memory, disk_bytes).await,
         bucket,
-        writer: directory_id(&settings.data_dir()),
+        writer: surroundings.directory_id,
         start: metadata.incarnation(),
-        machine: machine_id(&settings.data_dir()),
+        machine: surroundings.machine_id,
         is_private,
         compresses: settings.get(&TIER_COMPRESSION) == "zstd",
-        read_ahead_bytes: read_ahead,
+        read_ahead_bytes: surroundings.read_ahead,
         trash_retention: settings.get(&TIER_TRASH_RETENTION),
         retention_interval: retention_interval(settings),
         orphan_grace: settings.get(&TIER_ORPHAN_RETENTION),
@@ -138,20 +158,21 @@ pub async fn open(
 }
 
 /// Frees the space of a cache that was larger.
-async fn chunk_cache(settings: &Settings, memory_bytes: usize) -> ChunkCacheOptions {
+async fn chunk_cache(
+    settings: &Settings,
+    memory_bytes: usize,
+    disk_bytes: Option<u64>,
+) -> ChunkCacheOptions {
     let mut bytes = settings.get(&TIER_CACHE_SIZE).unsigned_abs();
     if settings.effective(&TIER_CACHE_SIZE).1 == ConfigSource::Default
-        && let Ok(space) = rustix::fs::statvfs(settings.data_dir())
+        && let Some(share) = disk_bytes.map(|bytes| bytes / 10)
     {
-        let share = space.f_blocks.saturating_mul(space.f_frsize) / 10;
         bytes = if share < CACHE_BYTES_MIN { 0 } else { bytes.min(share) };
     }
     let (dir, disk_bytes) =
         (settings.data_dir().join("chunk-cache"), usize::try_from(bytes).unwrap_or(0));
     let former = dir.clone();
-    if let Ok(Err(error)) =
-        tokio::task::spawn_blocking(move || remove_if_larger(&former, disk_bytes)).await
-    {
+    if let Ok(Err(error)) = spawn_blocking(move || remove_if_larger(&former, disk_bytes)).await {
         tracing::warn!(dir = %dir.display(), %error, "cannot free the space of the former chunk cache");
     }
     ChunkCacheOptions { memory_bytes, dir: (disk_bytes > 0).then_some(dir), disk_bytes }
@@ -174,25 +195,4 @@ fn is_private(settings: &Settings, store: &Path) -> bool {
         && data.with_extension("toml").exists()
         && store == data.with_file_name("tier");
     device == store_device && (store.starts_with(&data) || is_of_nodes)
-}
-
-/// Tells a data directory from its copies: it keeps its inode and its time of birth, a copy gets new ones. The clone of a
-/// whole disk has the same: see [`machine_id`].
-pub fn directory_id(dir: &Path) -> Uuid {
-    let meta = std::fs::metadata(dir).ok();
-    let born = meta.as_ref().and_then(|meta| meta.created().ok());
-    let born = born.and_then(|born| born.duration_since(UNIX_EPOCH).ok());
-    let born = born.map_or(0, |born| born.as_nanos());
-    let inode = meta.map_or(0, |meta| meta.ino());
-    Uuid((u128::from(inode) << 64 | born & u128::from(u64::MAX)).to_be_bytes())
-}
-
-/// The machine since it was started, and the device that `dir` is on: the clone of a disk is on another one of these. Zero
-/// where no system tells, as on macOS.
-fn machine_id(dir: &Path) -> Uuid {
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok();
-    let boot = boot.and_then(|id| u128::from_str_radix(&id.trim().replace('-', ""), 16).ok());
-    let device = std::fs::metadata(dir).ok().map(|meta| meta.dev());
-    let id = boot.zip(device).map_or(0, |(boot, device)| boot ^ u128::from(device));
-    Uuid(id.to_be_bytes())
 }

@@ -180,7 +180,8 @@ impl World {
                 return batch.freeze();
             }
         }
-        let rules = Rules { config: &CONFIG, produce_version: 9, now_ms: self.now_ms() };
+        let rules =
+            Rules { config: &CONFIG, produce_version: 9, now_ms: self.now_ms(), cluster_ms: 0 };
         let batch = validate(Some(&Records::from(batch.freeze())), rules).unwrap().batch;
         // Also small batches, and in compacted topics, which stands for compaction that is enabled later.
         let packed = self.packs.then(|| Packer::default().pack(&batch)).flatten();

@@ -30,6 +30,7 @@ pub(super) struct FileWriter {
 
 impl FileWriter {
     /// Opens the file; `None` if `audit.file` is not set.
+    #[expect(clippy::disallowed_methods, reason = "a simulation writes no audit file")]
     pub(super) fn open(settings: &Settings) -> std::io::Result<Option<Self>> {
         let Some(path) = settings.get(&AUDIT_FILE) else {
             return Ok(None);

@@ -231,6 +231,7 @@ impl FileLoader<'_> {
         };
         let threads = self.options.recovery_threads.min(self.in_use.len());
         if threads > 1 && self.options.threads {
+            #[expect(clippy::disallowed_methods, reason = "a simulation turns the threads off")]
             std::thread::scope(|scope| {
                 for _ in 0..threads {
                     let _ = scope.spawn(work);

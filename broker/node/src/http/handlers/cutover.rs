@@ -2,7 +2,7 @@
 //! operation starts it, and watches the states of its topics.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use strandline_admin_api::types::{
     CancelCutover, CancelledCutover, CutOver, Cutover, ImportTopics, LinkedState, Operation,
@@ -10,6 +10,7 @@ use strandline_admin_api::types::{
 };
 use strandline_admin_api::{Code, Reporter, Result};
 use strandline_link::{ImportRequest, Links, Selection, Started, StatusOptions};
+use tokio::time::Instant;
 
 use super::links::{accepting, failed, links};
 use crate::http::session::Session;

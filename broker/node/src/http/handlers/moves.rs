@@ -19,6 +19,11 @@ pub(super) async fn list(cx: &Session, request: ListMoves) -> Result<Page<Move>>
             let Some(change) = registration.reassignment.as_deref() else { continue };
             let tp = TopicPartition { topic_id: topic.id, partition };
             let bytes = |id: i32| loads.get(&id).and_then(|load| load.partitions.get(&tp)).copied();
+            let outgrown = loads.get(&registration.leader).map(|load| &load.outgrown);
+            let needed_rate =
+                outgrown.filter(|it| it.partitions.contains(&tp)).map(|it| it.needed_rate);
+            let obstacle = needed_rate
+                .map(|rate| format!("; it falls behind, and needs a balancer.rate above {rate}"));
             moves.push(Move {
                 tenant: Some(topic.tenant.to_string()).filter(|tenant| !tenant.is_empty()),
                 topic: topic.name.to_string(),
@@ -27,7 +32,8 @@ pub(super) async fn list(cx: &Session, request: ListMoves) -> Result<Page<Move>>
                 to: change.target.to_vec(),
                 copied_bytes: change.adding().map(|id| bytes(id).unwrap_or(0)).min(),
                 total_bytes: bytes(registration.leader),
-                reason: change.reason.text().to_owned(),
+                reason: change.reason.text().to_owned() + &obstacle.unwrap_or_default(),
+                needed_rate,
             });
         }
     }

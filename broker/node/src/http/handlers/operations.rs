@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use strandline_admin_api::types::{CancelOperation, GetOperation, ListOperations, Operation};
 use strandline_admin_api::{Code, Page, Paged as _, Problem, Result};
 use strandline_operations::{Entry, broker_of};
+use tokio::time::Instant;
 
 use crate::http::session::Session;
 

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use futures::future::OptionFuture;
 use strandline_admin::availability::stop_impact;
 use strandline_admin_api::types::HealthKind;
 use strandline_admin_api::types::{CheckStop, StopCheck};
 use strandline_admin_api::{Code, Result};
 use strandline_health::{Viewer, about_partitions, unregistered};
-use strandline_metadata::MemberStatus;
-use strandline_metadata::Topology;
+use strandline_metadata::{MemberStatus, SlowBroker, Topology};
 use strandline_protocol::TopicPartition;
+use strandline_replica::Survey;
 
 use super::brokers::check_known;
 use crate::http::session::Session;
@@ -19,8 +20,18 @@ const VOTER_LAG_MAX: u64 = 1_000;
 
 pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Result<StopCheck> {
     let metadata = cx.metadata()?;
+    let replication = cx.serving().ok().and_then(|serving| serving.replicas.replication.as_ref());
+    let others = metadata
+        .topology()
+        .live_brokers()
+        .map(|it| it.broker_id)
+        .filter(|id| *id != broker)
+        .collect();
+    let survey = OptionFuture::from(replication.map(|replication| replication.survey(&others)));
     // A broker that has just failed is not fenced yet, so each one is asked.
-    let reachable = metadata.reachable_members().await;
+    let (mut reachable, survey) = tokio::join!(metadata.reachable_members(), survey);
+    let Survey { mut cuts, stopping } = survey.unwrap_or_default();
+    reachable.retain(|node| !stopping.iter().any(|id| u64::from(id.unsigned_abs()) == *node));
     let members = metadata.members().await;
     if !metadata.try_catch_up().await {
         return Err(Code::Unavailable.because(
@@ -34,12 +45,25 @@ pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Resu
     if topology.is_live(broker, None) || reachable.contains(&node) {
         let is_up =
             |id: i32| topology.is_live(id, None) && reachable.contains(&id.unsigned_abs().into());
-        let impact = stop_impact(&topology, &cx.process.settings, broker, is_up);
+        cuts.retain(|(from, to)| is_up(*from) && is_up(*to));
+        let impact = stop_impact(&topology, &cx.process.settings, broker, is_up, &cuts);
         let text = "would refuse writes with acks=all until their other replicas are in sync";
         check.blockers.extend(describe(cx, &topology, &impact.behind, text));
         let text = "would refuse writes with acks=all, because they need all of their replicas";
         check.unreplicated.extend(describe(cx, &topology, &impact.unreplicated, text));
-        check_votes(node, &members, &reachable, &mut check);
+        let text = "would wait for replicas that do not reach each other";
+        check.blockers.extend(describe(cx, &topology, &impact.cut, text));
+        check_votes(node, &members, &connected(&members, &reachable, &cuts), &mut check);
+        if metadata.controller_id() == broker {
+            check.blockers.extend(unfit_successor(&members, &cuts));
+        }
+        if let Some(replication) = replication {
+            replication.prepare_stop_of(broker).await;
+        }
+        let slow = topology.slow_broker().filter(|it| it.id != broker && !impact.behind.is_empty());
+        check.blockers.extend(slow.map(|SlowBroker { id, .. }| {
+            format!("broker {id} was set aside for its slow disk, and is catching up for this stop")
+        }));
         if topology.brokers.get(&broker).is_some_and(|it| it.slot.is_some()) {
             let waiting = unregistered(&topology, &members).map(|member| member.node_id);
             check.blockers.extend(waiting.filter(|id| reachable.contains(id)).map(|id| {
@@ -70,6 +94,35 @@ fn describe(
         is_inspecting: false,
     };
     Some(viewer.show(&finding)?.description())
+}
+
+/// Any other voter may succeed the controller, and then fences the brokers that it does not reach.
+fn unfit_successor(members: &[MemberStatus], cuts: &BTreeSet<(i32, i32)>) -> Option<String> {
+    let votes =
+        |id: i32| members.iter().any(|it| it.votes && it.node_id == u64::from(id.unsigned_abs()));
+    let (voter, other) = cuts.iter().find(|(from, _)| votes(*from))?;
+    Some(format!("broker {voter} may become the controller, and does not reach broker {other}"))
+}
+
+/// `reachable` without one voter of each pair that is cut, so that the rest reach each other.
+fn connected(
+    members: &[MemberStatus],
+    reachable: &BTreeSet<u64>,
+    cuts: &BTreeSet<(i32, i32)>,
+) -> BTreeSet<u64> {
+    let votes = |id: u64| members.iter().any(|member| member.votes && member.node_id == id);
+    let mut pairs: Vec<[u64; 2]> =
+        cuts.iter().map(|(from, to)| [from, to].map(|id| id.unsigned_abs().into())).collect();
+    pairs.retain(|pair| pair.iter().copied().all(votes));
+    let mut connected = reachable.clone();
+    loop {
+        let count = |id: &u64| pairs.iter().filter(|[from, _]| from == id).count();
+        let Some(worst) = pairs.iter().map(|[from, _]| *from).max_by_key(count) else {
+            return connected;
+        };
+        connected.remove(&worst);
+        pairs.retain(|pair| !pair.contains(&worst));
+    }
 }
 
 fn check_votes(

@@ -1,105 +1,77 @@
 //! What a process runs: the product's [`Metadata`], started and stopped as a broker does it.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_metadata::{
-    AvailableSpace, ClusterOptions, Metadata, MetadataError, MetadataOptions, RaftTimers,
-    Registration,
+    ClusterOptions, Metadata, MetadataError, MetadataOptions, RaftTimers, Registration,
 };
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::NodeId;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 
-use super::disk::Disk;
 use super::load::Load;
+use crate::cluster::disk::Disk;
+use crate::cluster::{Cluster, Handle, Loss, Product, Settings, on_disk};
 use crate::simulator::faults::Fault;
+use crate::simulator::link::address;
 use crate::simulator::network::Network;
 use crate::simulator::process::Process;
-use crate::simulator::random::{self, one_in, pick};
-use crate::simulator::trace;
+use crate::simulator::{random, trace};
 
-/// The settings that all brokers of a history share.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Settings {
-    pub(super) nodes: u64,
-    pub(super) voters: usize,
-    pub(super) snapshot_log_bytes: u64,
-    pub(super) heartbeat_interval: Duration,
-    pub(super) session_timeout: Duration,
-}
+impl Product for Load {
+    fn start(cluster: &mut Cluster<Self>, node: NodeId) {
+        let machine = &cluster.machines[&node];
+        let broker = Broker {
+            settings: cluster.settings,
+            slot: machine.slot.clone(),
+            disk: machine.disk.clone(),
+            has_lost_disk: machine.loss == Some(Loss::Empty),
+            network: cluster.simulator.network.clone(),
+            join: cluster.nodes().into_iter().map(address).collect(),
+            load: cluster.product.clone(),
+            handle: Arc::clone(&machine.handle),
+        };
+        cluster.simulator.start(node, |process| broker.run(process));
+    }
 
-impl Settings {
-    /// The product's defaults.
-    pub(super) fn new(nodes: u64, voters: usize) -> Self {
-        Self {
-            nodes,
-            voters,
-            snapshot_log_bytes: 64 << 20,
-            heartbeat_interval: Duration::from_millis(200),
-            session_timeout: Duration::from_secs(3),
+    fn check(cluster: &mut Cluster<Self>) {
+        for (_, metadata) in cluster.running() {
+            cluster.product.reference.lock().check_image(metadata);
         }
     }
 
-    pub(super) fn draw() -> Self {
-        let (nodes, voters) = pick(&[(3, 3), (3, 3), (3, 3), (4, 3), (5, 3), (5, 5), (5, 5)]);
-        let defaults = Self::new(nodes, voters);
-        if one_in(4) {
-            return defaults;
-        }
-        Self {
-            snapshot_log_bytes: pick(&[8 << 10, 32 << 10, 128 << 10]),
-            heartbeat_interval: Duration::from_millis(pick(&[200, 200, 500])),
-            session_timeout: Duration::from_millis(pick(&[2_000, 3_000, 3_000])),
-            ..defaults
-        }
+    fn last_write(cluster: &Cluster<Self>) -> Option<Duration> {
+        let has_load = !cluster.faults().has(Fault::Idle);
+        has_load.then(|| cluster.product.reference.lock().last_write(None))
+    }
+
+    fn survives_loss(cluster: &Cluster<Self>, node: NodeId, loss: Loss) -> bool {
+        loss == Loss::Older || i32::try_from(node) != Ok(cluster.product.replica)
     }
 }
 
-/// How the checks and the faults reach one process.
-#[derive(Default)]
-pub(super) struct Handle {
-    /// Set when its start has returned.
-    pub(super) metadata: OnceLock<Metadata>,
-    pub(super) stop: Notify,
-}
-
-pub(super) struct Broker {
-    pub(super) settings: Settings,
-    pub(super) slot: String,
-    pub(super) disk: Disk,
-    pub(super) has_lost_disk: bool,
-    pub(super) network: Network,
-    pub(super) join: watch::Receiver<Vec<String>>,
-    pub(super) load: Load,
-    pub(super) handle: Arc<Handle>,
-}
-
-fn options(node: NodeId, disk: &Disk) -> MetadataOptions {
-    MetadataOptions {
-        simulated_log: Some(disk.log.clone()),
-        available: AvailableSpace::new(|_| Ok(1 << 40)),
-        ..MetadataOptions::new(&disk.dir, i32::try_from(node).unwrap(), random::uuid())
-    }
-}
-
-/// `strandline cluster init`.
-pub(super) async fn found(process: Arc<Process>, disk: Disk) -> Result<(), String> {
-    let started = Metadata::start(options(process.node, &disk), process).await;
-    started.map_err(|error| error.to_string())?.shutdown().await;
-    Ok(())
+struct Broker {
+    settings: Settings,
+    slot: String,
+    disk: Disk,
+    has_lost_disk: bool,
+    network: Network,
+    join: Vec<String>,
+    load: Load,
+    handle: Arc<Handle>,
 }
 
 impl Broker {
     fn options(&self, node: NodeId) -> MetadataOptions {
-        let (options, faults) = (options(node, &self.disk), self.load.faults.clone());
-        let space = move |_: &_| Ok(if faults.has(Fault::FullDisk(node)) { 0 } else { 1 << 40 });
+        let (dir, id) = (self.disk.dir.join("metadata"), i32::try_from(node).unwrap());
+        let options = MetadataOptions::new(dir, id, random::uuid());
         let cluster = ClusterOptions {
             link: self.network.link(options.incarnation),
-            address: node.to_string(),
-            join: self.join.clone(),
+            address: address(node),
+            join: watch::channel(self.join.clone()).1,
             voters: self.settings.voters,
             heartbeat_interval: self.settings.heartbeat_interval,
             session_timeout: self.settings.session_timeout,
@@ -108,13 +80,11 @@ impl Broker {
         MetadataOptions {
             cluster: Some(cluster),
             snapshot_log_bytes: self.settings.snapshot_log_bytes,
-            available: AvailableSpace::new(space),
-            ..options
+            ..on_disk(options, &self.disk, &self.load.faults)
         }
     }
 
-    /// Returns without an error when it was asked to stop, or was refused with a lost disk.
-    pub(super) async fn run(self, process: Arc<Process>) -> Result<(), String> {
+    async fn run(self, process: Arc<Process>) -> Result<(), String> {
         let options = self.options(process.node);
         spawn_owned(write_journal(Arc::clone(&process), Arc::clone(&options.journal_writing)));
         let expected = self.load.reference.lock().expected();

@@ -31,7 +31,7 @@ enum Operation {
 }
 
 #[derive(Clone)]
-pub(super) struct Load {
+pub(crate) struct Load {
     pub(super) reference: Arc<Mutex<Reference>>,
     pub(super) faults: Faults,
     /// The only replica of all topics. No replicas run here that could move them elsewhere.

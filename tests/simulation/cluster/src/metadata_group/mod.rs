@@ -1,13 +1,10 @@
 //! Goal: whatever happens to three to five nodes, the metadata loses nothing that it has
 //! acknowledged (I10 to I14), and continues wherever a majority can.
 //! Method: the product's metadata group under a random load and random faults, with the checks of
-//! `reference` and `progress`. Then all faults heal, and the group has to become whole again.
+//! `reference` and of the cluster. Then all faults heal, and the group has to become whole again.
 
 mod broker;
-mod cluster;
-mod disk;
 mod load;
-mod progress;
 mod reference;
 mod scenarios;
 
@@ -18,9 +15,9 @@ use parking_lot::Mutex;
 use strandline_metadata::Metadata;
 use strandline_seeds::{first_seed, seed_count};
 
-use self::broker::Settings;
-use self::cluster::Cluster;
+use self::load::Load;
 use self::scenarios::{ADMISSION, BRIDGE, FIRST_START, OUTAGE, RESIGNATION, STEP_DOWNS};
+use crate::cluster::Settings;
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
 use crate::simulator::random::{self, one_in};
@@ -28,7 +25,9 @@ use crate::simulator::schedule::Schedule;
 use crate::simulator::seeds::History;
 use crate::simulator::trace::{self, fail, has_failed};
 
-const RANDOM: History = History { name: "metadata", run: random_history };
+type Cluster = crate::cluster::Cluster<Load>;
+
+pub(crate) const RANDOM: History = History { name: "metadata", run: random_history };
 
 pub(crate) const HISTORIES: &[History] =
     &[RANDOM, RESIGNATION, FIRST_START, ADMISSION, OUTAGE, STEP_DOWNS, BRIDGE];
@@ -39,8 +38,12 @@ const FAULTY_TIME: Duration = Duration::from_secs(180);
 /// The time in which a group without faults becomes whole.
 const HEALING_TIMEOUT: Duration = Duration::from_secs(30);
 
+fn found(settings: Settings) -> Cluster {
+    Cluster::found(settings, |simulator| Load::draw(simulator.faults.clone(), 1))
+}
+
 fn random_history() {
-    let (mut cluster, schedule) = (Cluster::found(Settings::draw()), Schedule::draw());
+    let (mut cluster, schedule) = (found(Settings::draw()), Schedule::draw(&[]));
     if !one_in(4) {
         cluster.await_health();
     }
@@ -49,27 +52,17 @@ fn random_history() {
         if one_in(200) {
             end += cluster.switch_off_for(random::millis(0..30 * 86_400_000));
         }
-        let (faults, duration) = schedule.next(&cluster.nodes(), cluster.controller());
-        for fault in faults {
-            cluster.inject(fault, duration.min(end - now()));
-        }
-        cluster.run_for(schedule.pause().min(end - now()));
+        cluster.suffer(&schedule, end);
     }
     cluster.finish();
 }
 
 impl Cluster {
-    fn expect(&mut self, what: &str, timeout: Duration, is_done: impl Fn(&Self) -> bool) {
-        if !self.run_until(timeout, is_done) {
-            fail(format_args!("not within {timeout:?}: {what}{}", self.describe()));
-        }
-    }
-
     /// No fault may be in force.
     fn await_health(&mut self) {
         let since = now();
         self.expect("all brokers serve and write", HEALING_TIMEOUT, |cluster| {
-            let reference = cluster.load.reference.lock();
+            let reference = cluster.product.reference.lock();
             let has_written = |it: &Metadata| reference.last_write(Some(it.broker_id())) > since;
             cluster.is_healthy() && cluster.running().all(|(_, metadata)| has_written(metadata))
         });
@@ -82,7 +75,7 @@ impl Cluster {
         // Operations that were already scheduled begin meanwhile.
         self.run_for(Duration::from_secs(1));
         self.expect("all operations end, at the same index", HEALING_TIMEOUT, |cluster| {
-            let (reference, first) = (cluster.load.reference.lock(), cluster.running().next());
+            let (reference, first) = (cluster.product.reference.lock(), cluster.running().next());
             let index = first.map(|(_, metadata)| metadata.applied_index());
             cluster
                 .running()
@@ -92,7 +85,7 @@ impl Cluster {
             return;
         }
         for (_, metadata) in self.running() {
-            let reference = self.load.reference.lock();
+            let reference = self.product.reference.lock();
             reference.check_read(metadata, &reference.expected(), "the end");
             check_balance(metadata);
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use strandline_metadata::{Metadata, Reply};
 use strandline_protocol::Uuid;
 
-use crate::simulator::process::{now, true_unix_millis};
+use crate::simulator::process::now;
 use crate::simulator::random;
 use crate::simulator::trace::fail;
 
@@ -14,9 +14,6 @@ pub(super) const GROUPS: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
 
 /// The topic for which the groups commit. It is never deleted.
 pub(super) const OFFSETS_TOPIC: Uuid = Uuid([7; 16]);
-
-/// A clock that is a minute ahead counts as right, and so does one within a minute of that.
-const CLOCK_ERROR_MAX_MS: i64 = 120_000;
 
 /// What the caller of a proposal knows.
 #[derive(Debug)]
@@ -220,26 +217,5 @@ fn check_offset(metadata: &Metadata, group: usize, offset: i64, after: &str) {
     let (node, found) = (metadata.broker_id(), offsets(metadata)[group]);
     if found < offset {
         fail(format_args!("after {after}, node {node} has offset {found} instead of {offset}"));
-    }
-}
-
-/// I11: while most clocks are right, nothing is deleted or expired too early.
-pub(super) fn check_clocks(metadata: &Metadata) {
-    let times = [metadata.deletion_time_ms(), Some(metadata.cluster_time_ms())];
-    let ahead = times.into_iter().flatten().max().unwrap() - true_unix_millis();
-    if ahead > CLOCK_ERROR_MAX_MS {
-        fail(format_args!(
-            "node {} would delete {ahead} ms early: {times:?}",
-            metadata.broker_id()
-        ));
-    }
-}
-
-/// I13: a broker stops answering for its groups before the others have fenced it.
-pub(super) fn check_lease(metadata: &Metadata, newest: &Metadata) {
-    let (id, incarnation) = (metadata.broker_id(), metadata.incarnation());
-    let is_live = |at: &Metadata| at.topology().is_live(id, Some(incarnation));
-    if is_live(metadata) && !is_live(newest) && metadata.may_coordinate() {
-        fail(format_args!("node {id} still coordinates, but is fenced at {}", newest.broker_id()));
     }
 }

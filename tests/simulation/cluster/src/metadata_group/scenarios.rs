@@ -6,9 +6,9 @@ use std::time::Duration;
 use strandline_metadata::DurableLog;
 use strandline_transport::NodeId;
 
-use super::broker::Settings;
-use super::cluster::Cluster;
-use super::progress::{BRIDGES, PROGRESS_TIMEOUT};
+use super::{Cluster, found};
+use crate::cluster::Settings;
+use crate::cluster::progress::PROGRESS_TIMEOUT;
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
 use crate::simulator::seeds::History;
@@ -27,7 +27,7 @@ const fn seconds(seconds: u64) -> Duration {
 
 /// A healthy cluster in which node 1 leads.
 fn healthy(voters: usize) -> Cluster {
-    let mut cluster = Cluster::found(Settings::new(voters as u64, voters));
+    let mut cluster = found(Settings::new(voters as u64, voters));
     cluster.await_health();
     assert_eq!(cluster.controller(), Some(1));
     cluster
@@ -58,7 +58,7 @@ fn a_broker_that_asks_to_be_fenced_stops_coordinating_first() {
 }
 
 fn first_start() {
-    let mut cluster = Cluster::found(Settings::new(3, 3));
+    let mut cluster = found(Settings::new(3, 3));
     cluster.inject(Fault::SlowDisk(3, seconds(1)), seconds(5));
     cluster.expect("node 3 has a vote and no entry", seconds(10), |cluster| {
         let log = cluster.machines[&3].disk.log.durable();
@@ -75,7 +75,7 @@ fn a_node_whose_first_start_is_interrupted_starts_again() {
 }
 
 fn admission() {
-    let mut cluster = Cluster::found(Settings::new(4, 3));
+    let mut cluster = found(Settings::new(4, 3));
     cluster.inject(Fault::Kill(4), seconds(3));
     cluster.run_for(Duration::from_millis(2_900));
     cut(&mut cluster, &[(1, 2), (1, 3), (4, 2), (4, 3)], seconds(8));
@@ -135,8 +135,7 @@ fn bridge() {
     cluster.finish();
 }
 
-/// When this fails, remove it together with `progress::is_bridged`.
 #[test]
-fn the_exception_for_a_bridge_is_still_needed() {
-    assert!(BRIDGE.check(1, 1).contains_key(BRIDGES));
+fn a_leader_without_a_majority_does_not_block_an_election() {
+    BRIDGE.check(1, 2);
 }

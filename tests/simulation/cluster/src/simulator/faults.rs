@@ -1,5 +1,6 @@
 //! The faults that are in force, and what follows from them.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +29,8 @@ pub(crate) enum Fault {
     Pause(NodeId),
     /// No packet of the first node arrives at the second.
     Cut(NodeId, NodeId),
+    /// The packets between the two are dropped, but only those of replication and other bulk data.
+    BlockedPort(NodeId, NodeId),
     /// The first node cannot connect to the second, but answers on the connections of that one.
     WrongAddress(NodeId, NodeId),
     /// A firewall rejects all packets from and to the node, as if their receivers had exited.
@@ -41,15 +44,25 @@ pub(crate) enum Fault {
     FullDisk(NodeId),
     /// The wall clock is ahead by this many milliseconds.
     WrongClock(NodeId, i64),
+    /// The node's requests to the object store take up to this much longer.
+    SlowStore(NodeId, Duration),
+    /// They are never answered, although some take effect.
+    SilentStore(NodeId),
+    /// This percentage of them fails, some after taking effect.
+    FailingStore(NodeId, u32),
     /// There is no load.
     Idle,
 }
 
+/// A fault, with its start and its end.
+type Active = (Fault, Range<Duration>);
+
 /// A clone is a handle to the same faults.
 #[derive(Debug, Clone)]
 pub(crate) struct Faults {
-    /// Each with its end.
-    active: Arc<Mutex<Vec<(Fault, Duration)>>>,
+    active: Arc<Mutex<Vec<Active>>>,
+    /// When a fault last began or ended.
+    changed: Arc<Mutex<Duration>>,
     /// The longest times of a packet and of a write without a fault.
     network_ms: u64,
     disk_ms: u64,
@@ -59,19 +72,47 @@ impl Faults {
     pub(super) fn draw() -> Self {
         let (network_ms, disk_ms) = (random::pick(&[1, 1, 3, 20]), random::pick(&[1, 1, 4, 20]));
         tracing::info!(network_ms, disk_ms, "the longest usual delays");
-        Self { active: Arc::default(), network_ms, disk_ms }
+        Self { active: Arc::default(), changed: Arc::default(), network_ms, disk_ms }
     }
 
     pub(super) fn add(&self, fault: Fault, duration: Duration) {
         tracing::info!("fault for {duration:?}: {fault:?}");
-        self.active.lock().push((fault, now() + duration));
+        self.active.lock().push((fault, now()..now() + duration));
+        self.note_change(fault);
     }
 
     pub(super) fn heal_expired(&self) {
         let now = now();
-        for (fault, _) in self.active.lock().extract_if(.., |(_, end)| *end <= now) {
+        for (fault, _) in self.active.lock().extract_if(.., |(_, time)| time.end <= now) {
             tracing::info!("healed: {fault:?}");
+            self.note_change(fault);
         }
+    }
+
+    fn note_change(&self, fault: Fault) {
+        if fault != Fault::Idle {
+            *self.changed.lock() = now();
+        }
+    }
+
+    /// When a fault last began or ended.
+    pub(crate) fn last_change(&self) -> Duration {
+        *self.changed.lock()
+    }
+
+    /// Lets the faults that match end after `duration`, instead of at their own times.
+    pub(crate) fn end_after(&self, duration: Duration, matches: impl Fn(Fault) -> bool) {
+        let mut active = self.active.lock();
+        for (fault, time) in active.iter_mut().filter(|(fault, _)| matches(*fault)) {
+            // Writes that hang already wait for the former end.
+            let earliest = if matches!(fault, Fault::HungDisk(_)) { time.end } else { now() };
+            time.end = earliest.max(now() + duration);
+        }
+    }
+
+    /// The faults in force, each with its beginning.
+    pub(crate) fn all(&self) -> Vec<(Fault, Duration)> {
+        self.active.lock().iter().map(|(fault, time)| (*fault, time.start)).collect()
     }
 
     pub(crate) fn any(&self, matches: impl Fn(Fault) -> bool) -> bool {
@@ -99,6 +140,10 @@ impl Faults {
         self.has(Fault::Cut(from, to)) || self.has_firewall(from, to)
     }
 
+    pub(super) fn blocks_bulk(&self, a: NodeId, b: NodeId) -> bool {
+        self.any(|fault| fault == Fault::BlockedPort(a, b) || fault == Fault::BlockedPort(b, a))
+    }
+
     pub(super) fn has_round_trip(&self, a: NodeId, b: NodeId) -> bool {
         !self.drops(a, b) && !self.drops(b, a)
     }
@@ -108,7 +153,8 @@ impl Faults {
     }
 
     pub(crate) fn has_healthy_link(&self, a: NodeId, b: NodeId) -> bool {
-        self.can_connect(a, b) && self.can_connect(b, a) && self.delay(a, b) <= HEALTHY_DELAY_MAX
+        let connects = self.can_connect(a, b) && self.can_connect(b, a);
+        connects && !self.blocks_bulk(a, b) && self.delay(a, b) <= HEALTHY_DELAY_MAX
     }
 
     pub(crate) fn has_healthy_disk(&self, node: NodeId) -> bool {
@@ -117,7 +163,7 @@ impl Faults {
 
     fn longest(&self, time: impl Fn(Fault, Duration) -> Option<Duration>) -> Duration {
         let active = self.active.lock();
-        active.iter().filter_map(|(fault, end)| time(*fault, *end)).max().unwrap_or_default()
+        active.iter().filter_map(|(fault, lasts)| time(*fault, lasts.end)).max().unwrap_or_default()
     }
 
     fn delay(&self, a: NodeId, b: NodeId) -> Duration {
@@ -144,13 +190,21 @@ impl Faults {
     }
 
     /// Draws the time of a write.
-    pub(super) fn disk_time(&self, node: NodeId) -> Duration {
+    pub(crate) fn disk_time(&self, node: NodeId) -> Duration {
         let delay = self.longest(|fault, end| match fault {
             Fault::SlowDisk(slow, delay) if slow == node => Some(about(delay)),
             Fault::HungDisk(hung) if hung == node => Some(end.saturating_sub(now())),
             _ => None,
         });
         random::millis(1..=self.disk_ms) + delay
+    }
+
+    /// Draws the time that a slow store adds to a request.
+    pub(super) fn store_delay(&self, node: NodeId) -> Duration {
+        about(self.longest(|fault, _| match fault {
+            Fault::SlowStore(slow, delay) if slow == node => Some(delay),
+            _ => None,
+        }))
     }
 
     pub(crate) fn clock_error_ms(&self, node: NodeId) -> i64 {

@@ -1,5 +1,5 @@
 //! The [`Link`] of a simulated process, with the timeouts of `transport/src/connection.rs`. The
-//! address of a node is its id.
+//! address of a node is [`address`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,14 +18,12 @@ use tokio::sync::{broadcast, mpsc};
 use tokio::time::{sleep, timeout};
 
 use super::faults::Fault;
-use super::network::{Connection, Network};
+use super::network::{Connection, Kind, Network};
 use super::process::{self, Process, now};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-const CONTROL_IDLE: Duration = Duration::from_secs(2);
-const BULK_IDLE: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Pause before the first packet of a handshake is repeated.
@@ -33,6 +31,14 @@ const HANDSHAKE_PAUSE: Duration = Duration::from_millis(300);
 
 /// Streams and events that may wait for their reader.
 const WAITING_MAX: usize = 256;
+
+/// The service that stands for the listener for clients.
+const CLIENTS: u16 = u16::MAX;
+
+/// Where other brokers reach a node.
+pub(crate) fn address(node: NodeId) -> String {
+    format!("10.0.0.{node}:9093")
+}
 
 /// A node, and the number of a bulk connection or `None` for the control lane.
 type Route = (NodeId, Option<u8>);
@@ -63,10 +69,17 @@ impl fmt::Debug for Endpoint {
 
 impl Endpoint {
     /// The stream is dropped, which its peer sees, if the service is not there or too busy.
-    pub(super) fn accept(&self, service: Service, peer: Peer, stream: Stream) {
-        if let Some(waiting) = self.services.lock().get(&(service as u16)) {
+    pub(super) fn accept(&self, service: u16, peer: Peer, stream: Stream) {
+        if let Some(waiting) = self.services.lock().get(&service) {
             drop(waiting.try_send(Incoming { peer, stream, runtime: self.runtime.clone() }));
         }
+    }
+
+    fn serve(&self, service: u16) -> mpsc::Receiver<Incoming> {
+        let (sender, receiver) = mpsc::channel(WAITING_MAX);
+        let former = self.services.lock().insert(service, sender);
+        assert!(former.is_none_or(|it| it.is_closed()), "service {service} is served twice");
+        receiver
     }
 
     pub(super) fn tell(&self, event: ProcessEvent) {
@@ -117,6 +130,30 @@ impl Network {
         self.add(Arc::clone(&own));
         Arc::new(SimulatedLink { network: self.clone(), own })
     }
+
+    /// The connections of clients to the current process, which has a link.
+    pub(crate) fn accept_clients(&self) -> mpsc::Receiver<Incoming> {
+        self.own_endpoint().serve(CLIENTS)
+    }
+
+    /// Connects the current process, which has a link, to the listener of `node`.
+    pub(crate) async fn dial(&self, node: NodeId) -> Option<Stream> {
+        let own = self.own_endpoint();
+        let client = own.peer.node;
+        sleep(2 * self.faults.packet_time(client, node)).await;
+        if self.is_refused(client, node) {
+            return None;
+        }
+        let Some(server) = self.endpoint(node) else {
+            sleep(CONNECT_TIMEOUT).await;
+            return None;
+        };
+        Some(self.open(&self.connect(own, server, Kind::Socket), CLIENTS))
+    }
+
+    fn own_endpoint(&self) -> Arc<Endpoint> {
+        self.endpoint(process::current().unwrap().node).unwrap()
+    }
 }
 
 fn no_answer(node: NodeId) -> LinkError {
@@ -151,10 +188,13 @@ impl SimulatedLink {
 
     async fn connect(&self, route: Route) -> Result<Arc<Connection>, LinkError> {
         let (own, node, faults) = (self.own.peer.node, route.0, &self.network.faults);
+        let kind = if route.1.is_some() { Kind::Bulk } else { Kind::Control };
         let handshake = async {
             loop {
                 sleep(faults.packet_time(own, node) + faults.packet_time(node, own)).await;
-                let answers = faults.can_connect(own, node) && !faults.has(Fault::Pause(node));
+                let is_blocked = kind == Kind::Bulk && faults.blocks_bulk(own, node);
+                let answers =
+                    faults.can_connect(own, node) && !is_blocked && !faults.has(Fault::Pause(node));
                 match self.network.endpoint(node).filter(|_| answers) {
                     Some(server) => return server,
                     None => sleep(HANDSHAKE_PAUSE).await,
@@ -163,8 +203,7 @@ impl SimulatedLink {
         };
         let server = timeout(CONNECT_TIMEOUT, handshake).await.map_err(|_| no_answer(node))?;
         server.greet(self.own.peer);
-        let idle_timeout = if route.1.is_some() { BULK_IDLE } else { CONTROL_IDLE };
-        let connection = self.network.connect(Arc::clone(&self.own), server, idle_timeout);
+        let connection = self.network.connect(Arc::clone(&self.own), server, kind);
         self.own.with_route(route, |outgoing| {
             (outgoing.open, outgoing.failed) = (Some(Arc::clone(&connection)), None);
         });
@@ -176,7 +215,7 @@ impl SimulatedLink {
 impl Link for SimulatedLink {
     async fn open(&self, node: NodeId, lane: Lane, service: Service) -> Result<Stream, LinkError> {
         let connection = self.connection((node, (lane == Lane::Bulk).then_some(0))).await?;
-        Ok(self.network.open(&connection, service))
+        Ok(self.network.open(&connection, service as u16))
     }
 
     async fn open_bulk(
@@ -185,18 +224,15 @@ impl Link for SimulatedLink {
         connection: u8,
         service: Service,
     ) -> Result<Stream, LinkError> {
-        Ok(self.network.open(&self.connection((node, Some(connection))).await?, service))
+        Ok(self.network.open(&self.connection((node, Some(connection))).await?, service as u16))
     }
 
     fn serve(&self, service: Service) -> mpsc::Receiver<Incoming> {
-        let (sender, receiver) = mpsc::channel(WAITING_MAX);
-        let former = self.own.services.lock().insert(service as u16, sender);
-        assert!(former.is_none_or(|it| it.is_closed()), "{service:?} is served twice");
-        receiver
+        self.own.serve(service as u16)
     }
 
     async fn find(&self, address: &str) -> Result<NodeId, LinkError> {
-        let node = address.parse().map_err(LinkError::lost)?;
+        let node = (1..=255).find(|node| self::address(*node) == address).unwrap();
         self.connect((node, None)).await.map(|_| node)
     }
 

@@ -9,12 +9,13 @@
 //! millisecond while packets arrive, and grow while none do.
 
 pub(crate) mod faults;
-mod link;
+pub(crate) mod link;
 pub(crate) mod network;
 pub(crate) mod process;
 pub(crate) mod random;
 pub(crate) mod schedule;
 pub(crate) mod seeds;
+pub(crate) mod store;
 pub(crate) mod trace;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,10 @@ use strandline_transport::NodeId;
 use self::faults::{Fault, Faults};
 use self::network::Network;
 use self::process::{End, Process, Tasks, now};
+
+/// The processes of all clients and of the object store. Those of brokers have lower ids.
+pub(crate) const CLIENTS: NodeId = 1_000;
+pub(crate) const STORE: NodeId = 1_001;
 
 const STEP_MIN: Duration = Duration::from_millis(1);
 const STEP_MAX: Duration = Duration::from_millis(16);
@@ -58,7 +63,7 @@ impl Simulator {
     /// Starts a process of `node`, which exits when `main` returns.
     pub(crate) fn start<F>(&mut self, node: NodeId, main: impl FnOnce(Arc<Process>) -> F)
     where
-        F: Future<Output = Result<(), String>> + Send + 'static,
+        F: Future<Output = Result<(), String>> + 'static,
     {
         tracing::info!("node {node} starts");
         let former = self.processes.insert(node, Tasks::start(node, self.faults.clone(), main));
@@ -67,7 +72,11 @@ impl Simulator {
 
     /// Adds a task to the process of `node`.
     pub(crate) fn spawn(&self, node: NodeId, task: impl Future<Output = ()> + Send + 'static) {
-        self.processes[&node].runtime.spawn(task);
+        self.runtime(node).spawn(task);
+    }
+
+    pub(crate) fn runtime(&self, node: NodeId) -> &tokio::runtime::Handle {
+        self.processes[&node].runtime.handle()
     }
 
     pub(crate) fn has_process(&self, node: NodeId) -> bool {
@@ -93,7 +102,7 @@ impl Simulator {
         }
     }
 
-    fn end(&mut self, node: NodeId, end: End) {
+    pub(crate) fn end(&mut self, node: NodeId, end: End) {
         if let Some(tasks) = self.processes.remove(&node) {
             let end = tasks.process.end(end);
             tracing::info!("node {node} has ended: {end:?}");
@@ -109,7 +118,6 @@ impl Simulator {
 
     /// Lets time pass in which no process runs. It does not count as simulated.
     pub(crate) fn skip(&mut self, time: Duration) {
-        assert!(self.processes.is_empty());
         process::set_now(now() + time);
     }
 

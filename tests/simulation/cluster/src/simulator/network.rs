@@ -10,8 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use strandline_transport::{
-    LinkError, MemoryReceiver, MemorySender, NodeId, ProcessEvent, Receiver, Sender, Service,
-    Stream,
+    LinkError, MemoryReceiver, MemorySender, NodeId, ProcessEvent, Receiver, Sender, Stream,
 };
 use tokio::sync::Notify;
 
@@ -49,11 +48,19 @@ enum Packet {
     Probed { node: NodeId, watcher: Arc<Endpoint> },
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Control,
+    Bulk,
+    /// The TCP connection of a client, which has one stream.
+    Socket,
+}
+
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) client: Arc<Endpoint>,
     pub(super) server: Arc<Endpoint>,
-    idle_timeout: Duration,
+    kind: Kind,
     heard: Mutex<Duration>,
     is_broken: AtomicBool,
     pipes: Mutex<Vec<Weak<Pipe>>>,
@@ -80,8 +87,8 @@ struct Frames {
 
 #[derive(Debug)]
 enum Frame {
-    /// With the pipe for the answers.
-    Open(Service, Arc<Pipe>),
+    /// With the number of its service, and the pipe for the answers.
+    Open(u16, Arc<Pipe>),
     Data(Bytes),
     Finish,
     Reset,
@@ -110,6 +117,12 @@ impl Network {
     /// The process of `node` has ended. If its machine still runs, most others notice that.
     pub(super) fn remove(&self, node: NodeId, has_power: bool) {
         self.state.lock().endpoints.remove(&node);
+        let is_reset = |it: &&Arc<Connection>| {
+            has_power
+                && it.kind == Kind::Socket
+                && [&it.client, &it.server].iter().any(|end| end.peer.node == node)
+        };
+        self.state.lock().connections.iter().filter(is_reset).for_each(|it| it.close());
         let watchers: Vec<_> = self.state.lock().endpoints.values().cloned().collect();
         for watcher in watchers.into_iter().filter(|_| has_power && !random::one_in(8)) {
             let arrival = now() + self.faults.packet_time(node, watcher.peer.node);
@@ -121,16 +134,15 @@ impl Network {
         &self,
         client: Arc<Endpoint>,
         server: Arc<Endpoint>,
-        idle_timeout: Duration,
+        kind: Kind,
     ) -> Arc<Connection> {
         let (heard, is_broken, pipes) = (Mutex::new(now()), false.into(), Mutex::default());
-        let connection =
-            Arc::new(Connection { client, server, idle_timeout, heard, is_broken, pipes });
+        let connection = Arc::new(Connection { client, server, kind, heard, is_broken, pipes });
         self.state.lock().connections.push(Arc::clone(&connection));
         connection
     }
 
-    pub(super) fn open(&self, connection: &Arc<Connection>, service: Service) -> Stream {
+    pub(super) fn open(&self, connection: &Arc<Connection>, service: u16) -> Stream {
         let (requests, answers) = (connection.pipe(true), connection.pipe(false));
         self.send_frame(&requests, Frame::Open(service, Arc::clone(&answers)));
         self.stream(requests, answers)
@@ -207,7 +219,7 @@ impl Network {
     fn deliver_frames(&self, pipe: Arc<Pipe>) {
         let (from, to) = pipe.ends();
         let nodes = (from.peer.node, to.peer.node);
-        let is_dropped = self.faults.drops(nodes.0, nodes.1);
+        let is_dropped = self.faults.drops(nodes.0, nodes.1) || self.blocks(&pipe.connection);
         // Only a process that is alive repeats what was dropped.
         let is_lost = pipe.connection.is_broken() || (is_dropped && !from.process.is_alive());
         if is_lost || !to.process.is_alive() {
@@ -236,6 +248,11 @@ impl Network {
         }
     }
 
+    fn blocks(&self, connection: &Connection) -> bool {
+        let Connection { client, server, kind, .. } = connection;
+        *kind == Kind::Bulk && self.faults.blocks_bulk(client.peer.node, server.peer.node)
+    }
+
     /// Breaks the connections whose ends have not heard each other for too long.
     pub(super) fn expire_connections(&self) {
         let runs = |end: &Endpoint| {
@@ -244,14 +261,27 @@ impl Network {
         self.state.lock().connections.retain(|connection| {
             let Connection { client, server, .. } = &**connection;
             let has_path = self.faults.has_round_trip(client.peer.node, server.peer.node);
-            if has_path && runs(client) && runs(server) {
+            connection.pipes.lock().retain(|pipe| pipe.strong_count() > 0);
+            if connection.kind == Kind::Socket && connection.pipes.lock().is_empty() {
+                connection.close();
+            } else if has_path && !self.blocks(connection) && runs(client) && runs(server) {
                 *connection.heard.lock() = now();
-                connection.pipes.lock().retain(|pipe| pipe.strong_count() > 0);
-            } else if now() >= *connection.heard.lock() + connection.idle_timeout {
+            } else if now() >= *connection.heard.lock() + connection.kind.idle_timeout() {
                 connection.close();
             }
             !connection.is_broken()
         });
+    }
+}
+
+impl Kind {
+    /// Those of `transport/src/connection.rs`, and of TCP.
+    fn idle_timeout(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Control => 2,
+            Self::Bulk => 10,
+            Self::Socket => 900,
+        })
     }
 }
 

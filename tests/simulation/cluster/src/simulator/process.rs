@@ -9,6 +9,7 @@ use strandline_protocol::clock::Clock;
 use strandline_supervisor::host::SimulatedHost;
 use strandline_transport::NodeId;
 use tokio::runtime::{Builder, Runtime};
+use tokio::task::LocalSet;
 use tokio::time::Instant;
 
 use super::faults::Faults;
@@ -72,7 +73,7 @@ struct State {
 }
 
 impl Process {
-    pub(super) fn is_alive(&self) -> bool {
+    pub(crate) fn is_alive(&self) -> bool {
         self.state.lock().end.is_none()
     }
 
@@ -119,6 +120,8 @@ impl SimulatedHost for Host {
 /// The tasks of a process. Dropping them kills it.
 pub(super) struct Tasks {
     pub(super) process: Arc<Process>,
+    /// Runs `main`, which need not be `Send`, as in a program.
+    main: LocalSet,
     pub(super) runtime: Runtime,
 }
 
@@ -129,7 +132,7 @@ impl Tasks {
         main: impl FnOnce(Arc<Process>) -> F,
     ) -> Self
     where
-        F: Future<Output = Result<(), String>> + Send + 'static,
+        F: Future<Output = Result<(), String>> + 'static,
     {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.unwrap();
@@ -137,8 +140,9 @@ impl Tasks {
         let state = Mutex::default();
         let process = Arc::new(Process { node, started: now(), first_instant, faults, state });
         let (main, own) = (Box::pin(main(Arc::clone(&process))), Arc::clone(&process));
-        runtime.spawn(async move { own.end(End::Exited(main.await)) });
-        Self { process, runtime }
+        let local = LocalSet::new();
+        local.spawn_local(async move { own.end(End::Exited(main.await)) });
+        Self { process, main: local, runtime }
     }
 
     /// Runs the tasks from the time between steps until `end`.
@@ -146,7 +150,7 @@ impl Tasks {
         let instant = |time| self.process.first_instant + (time - self.process.started);
         let (start, end) = (instant(now()), instant(end));
         CURRENT.set(Some(Arc::clone(&self.process)));
-        self.runtime.block_on(async {
+        self.main.block_on(&self.runtime, async {
             // After a pause, every timer that has expired meanwhile fires at once.
             let missed = start - Instant::now();
             if !missed.is_zero() {
@@ -155,5 +159,13 @@ impl Tasks {
             tokio::time::sleep_until(end).await;
         });
         CURRENT.set(None);
+    }
+}
+
+impl Drop for Tasks {
+    /// Destructors may start tasks.
+    fn drop(&mut self) {
+        let _context = self.runtime.enter();
+        self.main = LocalSet::new();
     }
 }

@@ -8,7 +8,7 @@ use super::faults::Fault;
 use super::random::{self, millis, one_in, pick};
 
 /// Draws faults that begin together, for a victim and the other nodes.
-type Kind = fn(NodeId, &[NodeId]) -> Vec<Fault>;
+pub(crate) type Kind = fn(NodeId, &[NodeId]) -> Vec<Fault>;
 
 const KINDS: &[Kind] = &[
     |node, _| vec![Fault::Kill(node)],
@@ -48,12 +48,31 @@ const KINDS: &[Kind] = &[
     |_, _| vec![Fault::Idle],
 ];
 
+/// What only whole nodes notice.
+pub(crate) const NODE_KINDS: &[Kind] = &[
+    |node, others| some_of(others).into_iter().map(|it| Fault::BlockedPort(node, it)).collect(),
+    |node, others| {
+        let delay = Duration::from_millis(pick(&[300, 3_000, 20_000]));
+        one_or_all(node, others).map(|node| Fault::SlowStore(node, delay)).collect()
+    },
+    |node, others| one_or_all(node, others).map(Fault::SilentStore).collect(),
+    |node, others| {
+        let percent = pick(&[20, 100]);
+        one_or_all(node, others).map(|node| Fault::FailingStore(node, percent)).collect()
+    },
+];
+
 const CALM: Duration = Duration::from_secs(25);
 
 /// At least one of them.
 fn some_of(nodes: &[NodeId]) -> Vec<NodeId> {
     let certain = pick(nodes);
     nodes.iter().copied().filter(|node| *node == certain || one_in(2)).collect()
+}
+
+fn one_or_all(node: NodeId, others: &[NodeId]) -> impl Iterator<Item = NodeId> {
+    let others = if one_in(2) { others } else { &[] };
+    others.iter().copied().chain([node])
 }
 
 fn cut(these: &[NodeId], those: &[NodeId]) -> Vec<Fault> {
@@ -74,9 +93,10 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    pub(crate) fn draw() -> Self {
-        let (certain, rarity) = (pick(KINDS), pick(&[1, 2, 4, 6]));
-        let kinds = KINDS.iter().copied().filter(|_| one_in(rarity)).chain([certain]).collect();
+    pub(crate) fn draw(more: &[Kind]) -> Self {
+        let all = [KINDS, more].concat();
+        let (certain, rarity) = (pick(&all), pick(&[1, 2, 4, 6]));
+        let kinds = all.into_iter().filter(|_| one_in(rarity)).chain([certain]).collect();
         Self {
             kinds,
             duration_ms_max: pick(&[10_000, 60_000, 120_000]),

@@ -12,6 +12,7 @@ use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Metadata, Subscriber, span};
 
+use super::CLIENTS;
 use super::process::{self, now};
 
 /// The result of a history.
@@ -114,7 +115,11 @@ impl Subscriber for Log {
             record((node, &text));
         }
         if self.is_printed(line) {
-            let source = node.map_or_else(|| "-".to_owned(), |node| format!("node {node}"));
+            let source = match node {
+                Some(node @ ..CLIENTS) => format!("node {node}"),
+                Some(CLIENTS) => "client".to_owned(),
+                _ => "-".to_owned(),
+            };
             let (seconds, level) = (now().as_secs_f64(), line.level());
             let printed = format!("{seconds:9.3} {source:7} {level:5}{text}\n");
             // The reader may have closed the pipe.

@@ -9,7 +9,6 @@ use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use strandline_protocol::messages::fetch_response::PartitionData;
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use strandline_protocol::messages::{FetchRequest, ListOffsetsRequest};
-use strandline_protocol::record_batch::RecordView;
 
 use super::{Session, To, check};
 use crate::shared::records::Isolation;
@@ -137,20 +136,10 @@ fn consume(fetched: PartitionData, from: i64, records: &mut Vec<(i64, Record)>) 
         {
             for view in &batch.records(usize::MAX)? {
                 let view = view?;
-                records.extend((view.offset >= from).then(|| (view.offset, record(&view))));
+                records.extend((view.offset >= from).then(|| (view.offset, Record::decode(&view))));
             }
         }
         next = header.end_offset();
     }
     Ok(next)
-}
-
-fn record(view: &RecordView<'_>) -> Record {
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    Record {
-        key: text(view.key.unwrap_or_default()),
-        value: view.value.map(text),
-        timestamp: view.timestamp,
-        id: view.headers().filter_map(|(_, value)| value.map(text)).collect(),
-    }
 }

@@ -118,11 +118,7 @@ impl Producer {
         if self.transactional_id.is_some() {
             builder = builder.transactional();
         }
-        for Record { key, value, timestamp, id } in &records {
-            let (key, value) = (Some(key.as_bytes()), value.as_deref().map(str::as_bytes));
-            builder.append(*timestamp, key, value, &[(b"id", Some(id.as_bytes()))])?;
-        }
-        let mut bytes = BytesMut::from(builder.build()?);
+        let mut bytes = BytesMut::from(Record::encode(&records, builder)?);
         // As Sarama before 2025.
         if records.len().is_multiple_of(3) {
             patch_max_timestamp(&mut bytes, -1);

@@ -1,9 +1,13 @@
-//! What every reader must see. It does no I/O, and knows nothing of journals or objects.
+//! What every reader must see. It does no I/O, and knows nothing of journals or objects. The
+//! suite `model` and the simulation of clusters both compare their reads with it.
 //!
 //! Names of topics and users are `NAME`, or `TENANT/NAME` within a tenant.
 
+#![allow(missing_docs, reason = "a part of the tests")]
+
 mod log;
 mod mismatch;
+mod record;
 mod schemas;
 mod seen;
 mod tenant;
@@ -11,67 +15,68 @@ mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use self::log::{Log, Outcome, Record};
-pub(crate) use self::mismatch::Mismatch;
-pub(crate) use self::schemas::{CONTEXT_CONFIG, Subjects};
-pub(crate) use self::seen::{Read, Rights, Seen, SeenLog, SeenTopic};
-pub(crate) use self::tenant::{Erased, TENANT, Terms, is_tenants};
-pub(crate) use self::timeline::{Timeline, Window};
+pub use self::log::{Log, Outcome};
+pub use self::mismatch::Mismatch;
+pub use self::record::Record;
+pub use self::schemas::{CONTEXT_CONFIG, Subjects};
+pub use self::seen::{Read, Rights, Seen, SeenLog, SeenTopic};
+pub use self::tenant::{Erased, TENANT, Terms, is_tenants};
+pub use self::timeline::{Timeline, Window};
 
 /// The only `retention.ms` that ends within a history.
-pub(crate) const SHORT_RETENTION: &str = "1";
+pub const SHORT_RETENTION: &str = "1";
 
 /// Every token lists both groups. ACLs allow reading to the first, and deny everything to the second.
-pub(crate) const ALLOWED_GROUP: &str = "staff";
-pub(crate) const DENIED_GROUP: &str = "guests";
+pub const ALLOWED_GROUP: &str = "staff";
+pub const DENIED_GROUP: &str = "guests";
 
 /// How a token has those groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum GroupsForm {
+pub enum GroupsForm {
     Listed,
     /// In one string. The brokers have no delimiter, so only the denial applies.
     Joined,
 }
 
 /// Topic configs by name.
-pub(crate) type Configs = BTreeMap<String, String>;
+pub type Configs = BTreeMap<String, String>;
 
 /// Committed offsets and their metadata, by group and partition.
-pub(crate) type Offsets = BTreeMap<(String, i32), (i64, String)>;
+pub type Offsets = BTreeMap<(String, i32), (i64, String)>;
 
 /// The state of a cluster at one moment.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Reference {
-    pub(crate) topics: BTreeMap<String, Topic>,
+pub struct Reference {
+    pub topics: BTreeMap<String, Topic>,
     /// The topics that an undelete must bring back, each with the time before its deletion.
-    pub(crate) deleted: BTreeMap<String, (Topic, i64)>,
-    pub(crate) users: BTreeSet<String>,
+    pub deleted: BTreeMap<String, (Topic, i64)>,
+    pub users: BTreeSet<String>,
     /// The user or `Group:NAME` of each ACL, and its topic. Those of users allow reading.
-    pub(crate) acls: BTreeSet<(String, String)>,
-    pub(crate) terms: Terms,
-    pub(crate) subjects: Subjects,
+    pub acls: BTreeSet<(String, String)>,
+    pub terms: Terms,
+    pub subjects: Subjects,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Topic {
+pub struct Topic {
     /// While this is unchanged, each offset keeps its record. It changes when the topic is
     /// recreated, undeleted or restored.
-    pub(crate) history: u64,
+    pub history: u64,
     /// The same in a topic and in all copies of it.
-    pub(crate) family: u64,
+    pub family: u64,
     /// Whether it is no copy of another topic, here or in a link's source.
-    pub(crate) is_original: bool,
+    pub is_original: bool,
     /// The configs that were set. Others are not compared.
-    pub(crate) configs: Configs,
-    pub(crate) replicas: usize,
-    pub(crate) is_linked: bool,
-    pub(crate) logs: Vec<Log>,
-    pub(crate) offsets: Offsets,
+    pub configs: Configs,
+    pub replicas: usize,
+    pub is_linked: bool,
+    pub logs: Vec<Log>,
+    pub offsets: Offsets,
 }
 
 /// Who was asked. Each path promises different things.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Path {
+pub enum Path {
     /// All brokers of the cluster are up, so every partition has all its replicas.
     WholeCluster,
     /// Brokers are down or have not joined yet.
@@ -81,18 +86,18 @@ pub(crate) enum Path {
 }
 
 /// The tenant, which is empty for the operator, and the name within it.
-pub(crate) fn split(name: &str) -> (&str, &str) {
+pub fn split(name: &str) -> (&str, &str) {
     name.split_once('/').unwrap_or(("", name))
 }
 
 /// The inverse of [`split`].
-pub(crate) fn qualified(tenant: &str, name: &str) -> String {
+pub fn qualified(tenant: &str, name: &str) -> String {
     if tenant.is_empty() { name.to_owned() } else { format!("{tenant}/{name}") }
 }
 
 impl Reference {
     /// Compares everything but the records.
-    pub(crate) fn compare_metadata(&self, seen: &Seen, path: Path) -> Result<(), Mismatch> {
+    pub fn compare_metadata(&self, seen: &Seen, path: Path) -> Result<(), Mismatch> {
         let names: Vec<_> = self.served(path).map(|(name, _)| name).collect();
         Mismatch::unless_equal("other topics", "", &names, &seen.topics.keys().collect())?;
         Mismatch::unless_equal("other ACLs", "", &self.acls, &seen.acls)?;
@@ -120,7 +125,7 @@ impl Reference {
         topics.try_for_each(|((name, topic), seen)| topic.compare_metadata(name, seen, path))
     }
 
-    pub(crate) fn compare(&self, seen: &Seen, path: Path) -> Result<(), Mismatch> {
+    pub fn compare(&self, seen: &Seen, path: Path) -> Result<(), Mismatch> {
         self.compare_metadata(seen, path)?;
         let mut mismatches = Vec::new();
         for ((name, topic), seen) in self.served(path).zip(seen.topics.values()) {
@@ -133,7 +138,7 @@ impl Reference {
         mismatches.into_iter().min_by_key(|mismatch| !mismatch.is_final).map_or(Ok(()), Err)
     }
 
-    pub(crate) fn may_read(&self, user: &str, topic: &str) -> bool {
+    pub fn may_read(&self, user: &str, topic: &str) -> bool {
         let is_admin = user == qualified(split(topic).0, "admin");
         is_admin || self.acls.contains(&(user.to_owned(), topic.to_owned()))
     }
@@ -148,7 +153,7 @@ impl Reference {
     }
 
     /// Ends the open transaction of a producer.
-    pub(crate) fn decide(&mut self, producer: usize, outcome: Outcome) {
+    pub fn decide(&mut self, producer: usize, outcome: Outcome) {
         self.topics.values_mut().for_each(|topic| topic.decide(producer, outcome));
     }
 
@@ -158,7 +163,7 @@ impl Reference {
 }
 
 impl Topic {
-    pub(crate) fn new(history: u64, partitions: usize, replicas: usize, configs: Configs) -> Self {
+    pub fn new(history: u64, partitions: usize, replicas: usize, configs: Configs) -> Self {
         let logs = vec![Log::default(); partitions];
         let (family, offsets) = (history, Offsets::new());
         let (is_original, is_linked) = (true, false);
@@ -168,7 +173,7 @@ impl Topic {
         topic
     }
 
-    pub(crate) fn configure(&mut self, changes: &Configs) {
+    pub fn configure(&mut self, changes: &Configs) {
         self.configs.extend(changes.clone());
         let is_compacted = self.config("cleanup.policy").contains("compact");
         let is_expiring = self.is_expiring();
@@ -178,18 +183,18 @@ impl Topic {
         }
     }
 
-    pub(crate) fn add_partition(&mut self) {
+    pub fn add_partition(&mut self) {
         self.logs.push(Log::default());
         self.configure(&Configs::new());
     }
 
-    pub(crate) fn decide(&mut self, producer: usize, outcome: Outcome) {
+    pub fn decide(&mut self, producer: usize, outcome: Outcome) {
         self.logs.iter_mut().for_each(|log| log.decide(producer, outcome));
     }
 
     /// What a clone or an undelete makes of the topic: it has no groups and no link, and its open
     /// transactions are aborted.
-    pub(crate) fn copy(&self, history: u64) -> Self {
+    pub fn copy(&self, history: u64) -> Self {
         let mut copy = Self { history, is_linked: false, offsets: Offsets::new(), ..self.clone() };
         copy.is_original = false;
         copy.logs.iter_mut().for_each(Log::abort_open);
@@ -197,17 +202,17 @@ impl Topic {
     }
 
     /// Empty if it was not set.
-    pub(crate) fn config(&self, name: &str) -> &str {
+    pub fn config(&self, name: &str) -> &str {
         self.configs.get(name).map_or("", String::as_str)
     }
 
     /// Whether retention may delete its records within a history.
-    pub(crate) fn is_expiring(&self) -> bool {
+    pub fn is_expiring(&self) -> bool {
         self.config("retention.ms") == SHORT_RETENTION
             || !["", "-1"].contains(&self.config("retention.bytes"))
     }
 
-    pub(crate) fn is_tiered(&self) -> bool {
+    pub fn is_tiered(&self) -> bool {
         self.config("remote.storage.enable") == "true"
     }
 

@@ -3,25 +3,25 @@
 use std::fmt::{self, Debug, Display};
 
 #[derive(Debug)]
-pub(crate) struct Mismatch {
+pub struct Mismatch {
     /// The kind of difference. A shrunk history must show the same one.
-    pub(crate) rule: &'static str,
+    pub rule: &'static str,
     detail: String,
     /// Whether no broker may ever give this answer. Otherwise it may only be behind, and is asked
     /// again.
-    pub(crate) is_final: bool,
+    pub is_final: bool,
 }
 
 impl Mismatch {
-    pub(crate) fn wrong(rule: &'static str, detail: String) -> Self {
+    pub fn wrong(rule: &'static str, detail: String) -> Self {
         Self { rule, detail, is_final: true }
     }
 
-    pub(crate) fn behind(rule: &'static str, detail: String) -> Self {
+    pub fn behind(rule: &'static str, detail: String) -> Self {
         Self { rule, detail, is_final: false }
     }
 
-    pub(crate) fn unless_equal<T: PartialEq + Debug>(
+    pub fn unless_equal<T: PartialEq + Debug>(
         rule: &'static str,
         subject: &str,
         expected: &T,
@@ -34,7 +34,7 @@ impl Mismatch {
     }
 
     /// Names what the difference is about.
-    pub(crate) fn of(mut self, subject: &str) -> Self {
+    pub fn of(mut self, subject: &str) -> Self {
         if !subject.is_empty() {
             self.detail = format!("{subject}: {}", self.detail);
         }
@@ -42,7 +42,7 @@ impl Mismatch {
     }
 
     /// For a reader that may still show an earlier history.
-    pub(crate) fn for_now(self) -> Self {
+    pub fn for_now(self) -> Self {
         Self { is_final: false, ..self }
     }
 }

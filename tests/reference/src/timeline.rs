@@ -11,7 +11,7 @@ use super::{Configs, Erased, Mismatch, Path, Reference, Seen, SeenTopic, Topic};
 
 /// Times are milliseconds since 1970.
 #[derive(Debug)]
-pub(crate) struct Timeline {
+pub struct Timeline {
     /// Each state with the time from which the cluster may have had it.
     states: Vec<(i64, Reference)>,
     /// Each acknowledged restore point: its time, and the index of its state.
@@ -25,14 +25,20 @@ pub(crate) struct Timeline {
 
 /// The states that a restore may return, oldest first.
 #[derive(Debug)]
-pub(crate) struct Window<'a> {
+pub struct Window<'a> {
     states: &'a [(i64, Reference)],
     /// Whether the product has claimed that even the records after the point are in the store.
-    pub(crate) has_all_records: bool,
+    pub has_all_records: bool,
+}
+
+impl Default for Timeline {
+    fn default() -> Self {
+        Self::new()
+    }
 }
 
 impl Timeline {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self {
             states: vec![(0, Reference::default())],
             points: Vec::new(),
@@ -42,73 +48,73 @@ impl Timeline {
         }
     }
 
-    pub(crate) fn current(&self) -> &Reference {
+    pub fn current(&self) -> &Reference {
         &self.states[self.states.len() - 1].1
     }
 
     /// Begins a new state as a copy of the current one, for the caller to change.
-    pub(crate) fn change(&mut self) -> &mut Reference {
+    pub fn change(&mut self) -> &mut Reference {
         let next = self.states.len();
         self.states.push((self.quiet_until, self.current().clone()));
         &mut self.states[next].1
     }
 
     /// Notes that no change is in progress.
-    pub(crate) fn rest(&mut self, now: i64) {
+    pub fn rest(&mut self, now: i64) {
         self.quiet_until = now + 1;
     }
 
     /// Notes that the product has acknowledged a restore point with the current state.
-    pub(crate) fn add_point(&mut self, now: i64) {
+    pub fn add_point(&mut self, now: i64) {
         self.points.push((now, self.states.len() - 1));
         self.rest(now);
     }
 
     /// The store was lost, and all restore points with it.
-    pub(crate) fn lose_points(&mut self) {
+    pub fn lose_points(&mut self) {
         self.points.clear();
         self.has_lost_points = true;
     }
 
     /// An erasure changes the past too.
-    pub(crate) fn erase(&mut self, erased: Erased) {
+    pub fn erase(&mut self, erased: Erased) {
         self.states.iter_mut().for_each(|(_, state)| state.erase(erased));
     }
 
     /// Whether an erasure leaves something to make a restore point of, now and at every point.
-    pub(crate) fn keeps_tiered_topic(&self, erased: Erased) -> bool {
+    pub fn keeps_tiered_topic(&self, erased: Erased) -> bool {
         self.points().map(|(_, state)| state).chain([self.current()]).all(|state| {
             state.topics.iter().any(|(name, it)| it.is_tiered() && !erased.covers(name, it))
         })
     }
 
     /// The topics of all states.
-    pub(crate) fn all_topics(&self) -> impl Iterator<Item = (&String, &Topic)> {
+    pub fn all_topics(&self) -> impl Iterator<Item = (&String, &Topic)> {
         self.states.iter().flat_map(|(_, state)| &state.topics)
     }
 
     /// Notes that a restore to these times may return states that are not recorded.
-    pub(crate) fn forget(&mut self, times: Range<i64>) {
+    pub fn forget(&mut self, times: Range<i64>) {
         self.unknown.push(times);
     }
 
-    pub(crate) fn is_known(&self, time: i64) -> bool {
+    pub fn is_known(&self, time: i64) -> bool {
         !self.unknown.iter().any(|times| times.contains(&time))
     }
 
     /// Whether a point with this time must be complete. After the store was lost, those before the
     /// first acknowledged one may precede the new uploads, and a restore then reports that.
-    pub(crate) fn must_be_complete(&self, time: i64) -> bool {
+    pub fn must_be_complete(&self, time: i64) -> bool {
         !self.has_lost_points || self.points.first().is_some_and(|(first, _)| *first <= time)
     }
 
     /// The acknowledged restore points, oldest first.
-    pub(crate) fn points(&self) -> impl Iterator<Item = (i64, &Reference)> {
+    pub fn points(&self) -> impl Iterator<Item = (i64, &Reference)> {
         self.points.iter().map(|(time, state)| (*time, &self.states[*state].1))
     }
 
     /// For a restore to the time `at`, or of the newest state.
-    pub(crate) fn window(&self, at: Option<i64>) -> Window<'_> {
+    pub fn window(&self, at: Option<i64>) -> Window<'_> {
         let at = at.unwrap_or(i64::MAX);
         let first = self.points.iter().rfind(|(time, _)| *time <= at).map_or(0, |point| point.1);
         let end = self.states.partition_point(|(since, _)| *since <= at);
@@ -119,11 +125,7 @@ impl Timeline {
 impl Window<'_> {
     /// The state that a restored cluster has, if it is one of the window. Linked topics continue to
     /// follow the `source`, whose time does not go back.
-    pub(crate) fn identify(
-        &self,
-        seen: &Seen,
-        source: Option<&Topic>,
-    ) -> Result<Reference, Mismatch> {
+    pub fn identify(&self, seen: &Seen, source: Option<&Topic>) -> Result<Reference, Mismatch> {
         let (mut matching, mut closest) = (Vec::new(), None);
         for index in 0..self.states.len() {
             let state = self.restored(index, seen, source);

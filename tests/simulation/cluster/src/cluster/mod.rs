@@ -1,22 +1,29 @@
 //! The machines of a history, and the operator who restarts and replaces them.
 
+pub(crate) mod disk;
+pub(crate) mod progress;
+mod settings;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use strandline_metadata::{DurableLog, Metadata};
+use strandline_log::Journal;
+use strandline_metadata::{AvailableSpace, Metadata, MetadataOptions};
 use strandline_transport::NodeId;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 
-use super::broker::{self, Broker, Handle, Settings};
-use super::disk::Disk;
-use super::load::Load;
-use super::progress::Progress;
-use super::reference;
-use crate::simulator::faults::Fault;
-use crate::simulator::process::{End, now};
+use self::disk::Disk;
+use self::progress::Progress;
+pub(crate) use self::settings::Settings;
+use crate::simulator::faults::{Fault, Faults};
+use crate::simulator::process::{End, Process, now, true_unix_millis};
+use crate::simulator::schedule::Schedule;
 use crate::simulator::trace::{self, fail, has_failed};
 use crate::simulator::{Simulator, random};
+
+/// A clock that is a minute ahead counts as right, and so does one within a minute of that.
+pub(crate) const CLOCK_ERROR_MAX_MS: i64 = 120_000;
 
 /// How often the checks read the state of all nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -24,14 +31,38 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a disk is copied, at most.
 const COPY_INTERVAL: Duration = Duration::from_secs(20);
 
-pub(super) struct Machine {
-    slot: String,
-    pub(super) disk: Disk,
-    /// Its log when its process started.
-    pub(super) started_with: DurableLog,
-    handle: Arc<Handle>,
+/// What the machines run, with its load and its checks.
+pub(crate) trait Product: Sized {
+    /// Starts a process of `node`. It exits without an error when it was asked to stop, or was
+    /// refused with an empty disk.
+    fn start(cluster: &mut Cluster<Self>, node: NodeId);
+
+    /// Called every [`CHECK_INTERVAL`].
+    fn check(cluster: &mut Cluster<Self>);
+
+    /// When the metadata last acknowledged a write of the load. `None` if a controller is enough.
+    fn last_write(cluster: &Cluster<Self>) -> Option<Duration>;
+
+    /// Whether nothing that was acknowledged depends on the newest writes of this node's disk.
+    fn survives_loss(cluster: &Cluster<Self>, node: NodeId, loss: Loss) -> bool;
+}
+
+/// How the checks and the faults reach one process.
+#[derive(Default)]
+pub(crate) struct Handle {
+    /// These two are set when its start has returned.
+    pub(crate) metadata: OnceLock<Metadata>,
+    pub(crate) admin: OnceLock<strandline_admin_api::Client>,
+    pub(crate) journal: OnceLock<Arc<Journal>>,
+    pub(crate) stop: Notify,
+}
+
+pub(crate) struct Machine {
+    pub(crate) slot: String,
+    pub(crate) disk: Disk,
+    pub(crate) handle: Arc<Handle>,
     copy: Option<OlderCopy>,
-    pub(super) loss: Option<Loss>,
+    pub(crate) loss: Option<Loss>,
 }
 
 struct OlderCopy {
@@ -42,34 +73,31 @@ struct OlderCopy {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Loss {
+pub(crate) enum Loss {
     /// It has not registered yet since it got an older copy.
     Older,
     /// It has an empty disk and its former id, and is replaced when the cluster has refused that.
     Empty,
 }
 
-pub(super) struct Cluster {
-    pub(super) simulator: Simulator,
-    pub(super) settings: Settings,
-    pub(super) machines: BTreeMap<NodeId, Machine>,
-    pub(super) load: Load,
-    /// `None` until all nodes have joined, and while a node is replaced.
-    pub(super) voters: Option<BTreeSet<NodeId>>,
-    join: watch::Sender<Vec<String>>,
+pub(crate) struct Cluster<P> {
+    pub(crate) simulator: Simulator,
+    pub(crate) settings: Settings,
+    pub(crate) machines: BTreeMap<NodeId, Machine>,
+    pub(crate) product: P,
+    /// `None` until all nodes have joined, and while the voters change.
+    pub(crate) voters: Option<BTreeSet<NodeId>>,
     progress: Progress,
     next_check: Duration,
 }
 
 impl Machine {
-    fn new(slot: String) -> Self {
-        let disk = Disk::empty();
-        let started_with = disk.log.durable();
-        Self { slot, disk, started_with, handle: Arc::default(), copy: None, loss: None }
+    pub(crate) fn new(slot: String) -> Self {
+        Self { slot, disk: Disk::empty(), handle: Arc::default(), copy: None, loss: None }
     }
 
     /// `None` while it is down or starting.
-    pub(super) fn metadata(&self) -> Option<&Metadata> {
+    pub(crate) fn metadata(&self) -> Option<&Metadata> {
         self.handle.metadata.get()
     }
 
@@ -79,24 +107,40 @@ impl Machine {
     }
 }
 
-impl Cluster {
+/// Puts the metadata on the simulated disk.
+pub(crate) fn on_disk(options: MetadataOptions, disk: &Disk, faults: &Faults) -> MetadataOptions {
+    let (node, faults) = (options.broker_id.unsigned_abs().into(), faults.clone());
+    let space = move |_: &_| Ok(if faults.has(Fault::FullDisk(node)) { 0 } else { 1 << 40 });
+    let (simulated_log, available) = (Some(disk.log.clone()), AvailableSpace::new(space));
+    MetadataOptions { simulated_log, available, ..options }
+}
+
+/// `strandline cluster init`.
+async fn init(process: Arc<Process>, options: MetadataOptions) -> Result<(), String> {
+    Metadata::start(options, process).await.map_err(|error| error.to_string())?.shutdown().await;
+    Ok(())
+}
+
+impl<P: Product> Cluster<P> {
     /// Node 1 founds the cluster. The others join it from the first step on.
-    pub(super) fn found(settings: Settings) -> Self {
+    pub(crate) fn found(settings: Settings, product: impl FnOnce(&mut Simulator) -> P) -> Self {
         tracing::info!("{settings:?}");
         let mut simulator = Simulator::new();
         let machine = |node| (node, Machine::new(format!("slot-{node}")));
         let machines: BTreeMap<_, _> = (1..=settings.nodes).map(machine).collect();
-        simulator.start(1, |process| broker::found(process, machines[&1].disk.clone()));
+        let disk = &machines[&1].disk;
+        let options = MetadataOptions::new(disk.dir.join("metadata"), 1, random::uuid());
+        let options = on_disk(options, disk, &simulator.faults);
+        simulator.start(1, |process| init(process, options));
         while simulator.has_process(1) {
             simulator.step();
         }
         assert_eq!(simulator.take_ended(), [(1, End::Exited(Ok(())))]);
-        machines[&1].disk.log.crash(|written| written);
+        disk.log.crash(|written| written);
         Self {
-            load: Load::draw(simulator.faults.clone(), 1),
+            product: product(&mut simulator),
             simulator,
             settings,
-            join: watch::Sender::new(machines.keys().map(NodeId::to_string).collect()),
             machines,
             voters: None,
             progress: Progress::default(),
@@ -104,22 +148,31 @@ impl Cluster {
         }
     }
 
-    pub(super) fn nodes(&self) -> Vec<NodeId> {
+    pub(crate) fn faults(&self) -> &Faults {
+        &self.simulator.faults
+    }
+
+    /// The image that is furthest.
+    pub(crate) fn newest(&self) -> Option<&Metadata> {
+        self.running().map(|(_, it)| it).max_by_key(|it| it.applied_index())
+    }
+
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.machines.keys().copied().collect()
     }
 
     /// The nodes that have started, and are not paused.
-    pub(super) fn running(&self) -> impl Iterator<Item = (NodeId, &Metadata)> {
+    pub(crate) fn running(&self) -> impl Iterator<Item = (NodeId, &Metadata)> {
         let running = self.machines.iter().filter(|(node, _)| self.simulator.runs(**node));
         running.filter_map(|(node, machine)| Some((*node, machine.metadata()?)))
     }
 
-    pub(super) fn controller(&self) -> Option<NodeId> {
+    pub(crate) fn controller(&self) -> Option<NodeId> {
         self.running().find(|(_, metadata)| metadata.is_controller()).map(|(node, _)| node)
     }
 
     /// Runs until `is_done`, and returns false if `timeout` passes or a check fails first.
-    pub(super) fn run_until(&mut self, timeout: Duration, is_done: impl Fn(&Self) -> bool) -> bool {
+    pub(crate) fn run_until(&mut self, timeout: Duration, is_done: impl Fn(&Self) -> bool) -> bool {
         let deadline = now() + timeout;
         while now() < deadline && !has_failed() {
             self.simulator.step();
@@ -136,12 +189,32 @@ impl Cluster {
         false
     }
 
-    pub(super) fn run_for(&mut self, time: Duration) {
+    pub(crate) fn run_for(&mut self, time: Duration) {
         self.run_until(time, |_| false);
     }
 
+    pub(crate) fn expect(
+        &mut self,
+        what: &str,
+        timeout: Duration,
+        is_done: impl Fn(&Self) -> bool,
+    ) {
+        if !self.run_until(timeout, is_done) {
+            fail(format_args!("not within {timeout:?}: {what}{}", self.describe()));
+        }
+    }
+
+    /// Injects the next faults of the schedule, which all heal by `end`, and lets them act.
+    pub(crate) fn suffer(&mut self, schedule: &Schedule, end: Duration) {
+        let (faults, duration) = schedule.next(&self.nodes(), self.controller());
+        for fault in faults {
+            self.inject(fault, duration.min(end.saturating_sub(now())));
+        }
+        self.run_for(schedule.pause().min(end.saturating_sub(now())));
+    }
+
     /// Injects the fault, unless the product promises nothing after it.
-    pub(super) fn inject(&mut self, fault: Fault, duration: Duration) {
+    pub(crate) fn inject(&mut self, fault: Fault, duration: Duration) {
         if !self.may_inject(fault) {
             return;
         }
@@ -158,13 +231,14 @@ impl Cluster {
                 let machine = self.machines.get_mut(&node).unwrap();
                 std::mem::replace(&mut machine.disk, Disk::empty()).discard();
                 (machine.loss, self.voters) = (Some(Loss::Empty), None);
+                self.faults().end_after(Duration::ZERO, |fault| fault == Fault::FullDisk(node));
             }
             _ => {}
         }
     }
 
     /// Cuts the power of all machines, and returns the time that has passed.
-    pub(super) fn switch_off_for(&mut self, time: Duration) -> Duration {
+    pub(crate) fn switch_off_for(&mut self, time: Duration) -> Duration {
         for node in self.nodes() {
             self.inject(Fault::PowerCut(node), time);
         }
@@ -177,8 +251,14 @@ impl Cluster {
         // Two losses at a time can take the only copies of an entry.
         let is_whole = self.voters.is_some() && self.machines.values().all(|it| it.loss.is_none());
         match fault {
-            Fault::OlderDisk(node) => is_whole && self.is_copy_recognisable(node),
-            Fault::LostDisk(node) => is_whole && i32::try_from(node) != Ok(self.load.replica),
+            Fault::OlderDisk(node) => {
+                is_whole
+                    && self.is_copy_recognisable(node)
+                    && P::survives_loss(self, node, Loss::Older)
+            }
+            Fault::LostDisk(node) => is_whole && P::survives_loss(self, node, Loss::Empty),
+            // A broker rightly refuses to create its journal on a full disk.
+            Fault::FullDisk(node) => self.machines[&node].loss != Some(Loss::Empty),
             Fault::WrongClock(node, _) => {
                 let is_wrong = |id: &&NodeId| self.simulator.faults.clock_error_ms(**id) != 0;
                 let others = self.machines.keys().filter(|id| **id != node).filter(is_wrong);
@@ -202,11 +282,24 @@ impl Cluster {
     }
 
     /// Leaves on the disks what the ends of their processes would.
-    fn clear_up(&mut self) {
+    pub(crate) fn clear_up(&mut self) {
         for (node, end) in self.simulator.take_ended() {
-            let machine = self.machines.get_mut(&node).unwrap();
-            machine.handle = Arc::default();
-            machine.disk.log.crash(|written| random::range(0..=written));
+            let Some(machine) = self.machines.get_mut(&node) else { continue };
+            let disk = &mut machine.disk;
+            disk.log.crash(|written| random::range(0..=written));
+            disk.last_write_ms =
+                Some(true_unix_millis() + self.simulator.faults.clock_error_ms(node));
+            match end {
+                // The journal writes what it has queued, until the power goes.
+                End::PowerCut => disk.journal.crash_at(disk.journal.steps() + random::range(0..2)),
+                _ => disk.journal.end_process(),
+            }
+            if let Some(journal) = std::mem::take(&mut machine.handle).journal.get() {
+                drop(journal.close());
+            }
+            if end == End::PowerCut {
+                disk.journal.crash();
+            }
             match end {
                 End::Exited(Err(error)) => fail(format_args!("node {node} has exited: {error}")),
                 End::Exited(Ok(())) if machine.loss == Some(Loss::Empty) => self.replace(node),
@@ -221,26 +314,16 @@ impl Cluster {
         tracing::info!("node {successor} replaces node {node}");
         let former = self.machines.remove(&node).unwrap();
         self.machines.insert(successor, Machine::new(former.slot));
-        self.join.send_replace(self.machines.keys().map(NodeId::to_string).collect());
     }
 
     /// Starts the nodes that are down, and copies disks.
     fn operate(&mut self) {
-        for (node, machine) in &mut self.machines {
-            if !self.simulator.has_process(*node) && self.simulator.faults.may_start(*node) {
-                machine.started_with = machine.disk.log.durable();
-                let broker = Broker {
-                    settings: self.settings,
-                    slot: machine.slot.clone(),
-                    disk: machine.disk.clone(),
-                    has_lost_disk: machine.loss == Some(Loss::Empty),
-                    network: self.simulator.network.clone(),
-                    join: self.join.subscribe(),
-                    load: self.load.clone(),
-                    handle: Arc::clone(&machine.handle),
-                };
-                self.simulator.start(*node, |process| broker.run(process));
+        for node in self.nodes() {
+            if !self.simulator.has_process(node) && self.faults().may_start(node) {
+                P::start(self, node);
             }
+        }
+        for machine in self.machines.values_mut() {
             if machine.loss.is_some() && machine.is_registered() {
                 trace::count("older disks caught up", 1);
                 machine.loss = None;
@@ -252,10 +335,13 @@ impl Cluster {
                 && machine.copy.as_ref().is_none_or(is_due)
             {
                 let copy = OlderCopy { disk: machine.disk.copy(), taken: now(), outdated_at: None };
+                copy.disk.journal.crash();
                 machine.copy.replace(copy).into_iter().for_each(|former| former.disk.discard());
             }
         }
-        if self.voters.is_none() {
+        let differs =
+            |voters| self.running().any(|(_, it)| it.voters() != [voters].map(Clone::clone));
+        if self.voters.as_ref().is_none_or(differs) {
             self.voters = self.final_voters();
         }
     }
@@ -274,18 +360,17 @@ impl Cluster {
     }
 
     fn check(&mut self) {
-        let newest = self.running().map(|(_, it)| it).max_by_key(|it| it.applied_index()).cloned();
-        if let Some(newest) = newest {
+        if let Some(newest) = self.newest().cloned() {
             for (_, metadata) in self.running() {
-                self.load.reference.lock().check_image(metadata);
-                reference::check_clocks(metadata);
-                reference::check_lease(metadata, &newest);
+                check_clocks(metadata);
+                check_lease(metadata, &newest);
             }
             self.note_outdated_copies(&newest);
         }
         let mut progress = std::mem::take(&mut self.progress);
         progress.check(self);
         self.progress = progress;
+        P::check(self);
     }
 
     fn note_outdated_copies(&mut self, newest: &Metadata) {
@@ -302,7 +387,7 @@ impl Cluster {
     }
 
     /// Whether every broker is registered, and serves with the same controller.
-    pub(super) fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         let controller = self.controller().and_then(|node| i32::try_from(node).ok());
         let serves = |metadata: &Metadata| {
             Some(metadata.controller_id()) == controller
@@ -315,7 +400,7 @@ impl Cluster {
     }
 
     /// One line about all nodes, for a failure.
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let describe = |(node, machine): (&NodeId, &Machine)| {
             let state = match machine.metadata() {
                 Some(it) => {
@@ -330,5 +415,26 @@ impl Cluster {
             format!("\n  node {node}: {state}, {:?}", machine.disk.log.durable())
         };
         self.machines.iter().map(describe).collect()
+    }
+}
+
+/// I11: while most clocks are right, nothing is deleted or expired too early.
+fn check_clocks(metadata: &Metadata) {
+    let times = [metadata.deletion_time_ms(), Some(metadata.cluster_time_ms())];
+    let ahead = times.into_iter().flatten().max().unwrap() - true_unix_millis();
+    if ahead > CLOCK_ERROR_MAX_MS {
+        fail(format_args!(
+            "node {} would delete {ahead} ms early: {times:?}",
+            metadata.broker_id()
+        ));
+    }
+}
+
+/// I13: a broker stops answering for its groups before the others have fenced it.
+fn check_lease(metadata: &Metadata, newest: &Metadata) {
+    let (id, incarnation) = (metadata.broker_id(), metadata.incarnation());
+    let is_live = |at: &Metadata| at.topology().is_live(id, Some(incarnation));
+    if is_live(metadata) && !is_live(newest) && metadata.may_coordinate() {
+        fail(format_args!("node {id} still coordinates, but is fenced at {}", newest.broker_id()));
     }
 }

@@ -2,31 +2,31 @@
 
 use super::{Reference, Topic, split};
 
-pub(crate) const TENANT: &str = "acme";
+pub const TENANT: &str = "acme";
 
 /// What the operator has decided about the tenant. Without a tenant, nothing is limited.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Terms {
-    pub(crate) topics_max: Option<usize>,
-    pub(crate) partitions_max: Option<usize>,
-    pub(crate) is_suspended: bool,
+pub struct Terms {
+    pub topics_max: Option<usize>,
+    pub partitions_max: Option<usize>,
+    pub is_suspended: bool,
 }
 
 /// What an erasure removes.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Erased {
+pub enum Erased {
     /// A topic and all copies of it.
     Family(u64),
     Tenant,
 }
 
 /// Whether a topic or a user belongs to the tenant.
-pub(crate) fn is_tenants(name: &str) -> bool {
+pub fn is_tenants(name: &str) -> bool {
     split(name).0 == TENANT
 }
 
 impl Erased {
-    pub(crate) fn covers(self, name: &str, topic: &Topic) -> bool {
+    pub fn covers(self, name: &str, topic: &Topic) -> bool {
         match self {
             Self::Family(family) => topic.family == family,
             Self::Tenant => is_tenants(name),
@@ -36,13 +36,13 @@ impl Erased {
 
 impl Reference {
     /// The numbers of the tenant's topics and partitions.
-    pub(crate) fn used(&self) -> (usize, usize) {
+    pub fn used(&self) -> (usize, usize) {
         let own = self.topics.iter().filter(|(name, _)| is_tenants(name));
         (own.clone().count(), own.map(|(_, topic)| topic.logs.len()).sum())
     }
 
     /// Whether the owner of the topic `name` may add so many topics and partitions.
-    pub(crate) fn has_room(&self, name: &str, topics: usize, partitions: usize) -> bool {
+    pub fn has_room(&self, name: &str, topics: usize, partitions: usize) -> bool {
         let fits =
             |used, more, max: Option<usize>| more == 0 || max.is_none_or(|it| used + more <= it);
         let used = self.used();
@@ -51,7 +51,7 @@ impl Reference {
                 && fits(used.1, partitions, self.terms.partitions_max))
     }
 
-    pub(crate) fn erase(&mut self, erased: Erased) {
+    pub fn erase(&mut self, erased: Erased) {
         self.topics.retain(|name, topic| !erased.covers(name, topic));
         self.deleted.retain(|name, (topic, _)| !erased.covers(name, topic));
         if matches!(erased, Erased::Tenant) {
@@ -63,7 +63,7 @@ impl Reference {
     }
 
     /// Gives the tenant what it had in the `former` state, but for its terms.
-    pub(crate) fn restore_tenant(&mut self, former: &Self, mut next_history: impl FnMut() -> u64) {
+    pub fn restore_tenant(&mut self, former: &Self, mut next_history: impl FnMut() -> u64) {
         let terms = self.terms;
         self.erase(Erased::Tenant);
         self.terms = terms;

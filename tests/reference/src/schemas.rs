@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Reference;
 
 /// The topic config with the context of its subjects.
-pub(crate) const CONTEXT_CONFIG: &str = "confluent.schema.validation.context.name";
+pub const CONTEXT_CONFIG: &str = "confluent.schema.validation.context.name";
 
 /// The live versions of each subject, each as its id and its text.
-pub(crate) type Subjects = BTreeMap<String, BTreeSet<(i64, String)>>;
+pub type Subjects = BTreeMap<String, BTreeSet<(i64, String)>>;
 
 impl Reference {
     /// Gives a clone the subject that its source had in `former`, unless it has one of its own.
-    pub(crate) fn clone_subject(&mut self, former: &Subjects, source: &str, clone: &str) {
+    pub fn clone_subject(&mut self, former: &Subjects, source: &str, clone: &str) {
         if let Some(versions) = former.get(&format!("{source}-value")) {
             self.subjects.entry(format!("{clone}-value")).or_insert_with(|| versions.clone());
         }

@@ -1,22 +1,12 @@
 //! The records of one partition, and which of them the product may have removed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use super::{Mismatch, Read, SeenLog};
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Record {
-    pub(crate) key: String,
-    /// `None` for a tombstone.
-    pub(crate) value: Option<String>,
-    pub(crate) timestamp: i64,
-    /// The value of its only header, which no other record has. It is empty for a tombstone of
-    /// `topic forget`, which has no header.
-    pub(crate) id: String,
-}
+use super::{Mismatch, Read, Record, SeenLog};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// Written outside a transaction.
     Plain,
     /// In the open transaction of the producer with this number.
@@ -26,30 +16,30 @@ pub(crate) enum Outcome {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Log {
+pub struct Log {
     /// Every acknowledged record by its offset.
     entries: BTreeMap<i64, (Record, Outcome)>,
     /// Records of writes without an answer. Each may or may not be in the log.
     unanswered: Vec<Record>,
     /// Records before this offset must be gone.
-    pub(crate) start: i64,
+    pub start: i64,
     /// The log may start anywhere up to this offset, because retention applied.
-    pub(super) start_max: i64,
+    pub start_max: i64,
     /// Offsets after a restored point that were deleted, perhaps before their upload.
-    may_be_purged: Vec<std::ops::Range<i64>>,
+    may_be_purged: Vec<Range<i64>>,
     /// Whether its policy has ever included compaction.
-    pub(super) may_be_compacted: bool,
+    pub may_be_compacted: bool,
 }
 
 impl Outcome {
-    fn is_visible(self) -> bool {
+    pub fn is_visible(self) -> bool {
         matches!(self, Self::Plain | Self::Committed)
     }
 }
 
 impl Log {
     /// Adds a batch that was acknowledged at `offset`.
-    pub(crate) fn append(
+    pub fn append(
         &mut self,
         offset: i64,
         records: &[Record],
@@ -63,29 +53,51 @@ impl Log {
         Ok(())
     }
 
+    /// Adds a record that was seen at `offset`, in any order.
+    pub fn insert(
+        &mut self,
+        offset: i64,
+        record: Record,
+        outcome: Outcome,
+    ) -> Result<(), Mismatch> {
+        match self.entries.insert(offset, (record, outcome)) {
+            None => Ok(()),
+            Some(former) => {
+                let detail =
+                    format!("at {offset} is {:?}, after {former:?}", self.entries[&offset]);
+                Err(Mismatch::wrong("an offset is used twice", detail))
+            }
+        }
+    }
+
+    /// The known records at these offsets.
+    pub fn entries(&self, offsets: Range<i64>) -> impl Iterator<Item = (i64, &Record, Outcome)> {
+        self.entries.range(offsets).map(|(offset, (record, outcome))| (*offset, record, *outcome))
+    }
+
     /// The number of records that are not aborted, and that compaction cannot have removed.
-    pub(crate) fn lasting_records(&self) -> usize {
+    pub fn lasting_records(&self) -> usize {
         let kept = self.entries.values().filter(|(_, outcome)| *outcome != Outcome::Aborted);
         if self.may_be_compacted { 0 } else { kept.count() }
     }
 
-    pub(crate) fn allow(&mut self, unanswered: &[Record]) {
+    pub fn allow(&mut self, unanswered: &[Record]) {
         self.unanswered.extend_from_slice(unanswered);
     }
 
-    pub(crate) fn decide(&mut self, producer: usize, decided: Outcome) {
+    pub fn decide(&mut self, producer: usize, decided: Outcome) {
         let outcomes = self.entries.values_mut().map(|(_, outcome)| outcome);
         outcomes.filter(|is| **is == Outcome::Open(producer)).for_each(|is| *is = decided);
     }
 
-    pub(crate) fn abort_open(&mut self) {
+    pub fn abort_open(&mut self) {
         let outcomes = self.entries.values_mut().map(|(_, outcome)| outcome);
         outcomes.filter(|is| matches!(is, Outcome::Open(_))).for_each(|is| *is = Outcome::Aborted);
     }
 
     /// The log that a restore makes of this one, if it finds records up to `end` of what the log
     /// has become `later`. Transactions that are not committed in this one are aborted.
-    pub(crate) fn restored(&self, later: &Self, end: i64) -> Self {
+    pub fn restored(&self, later: &Self, end: i64) -> Self {
         let mut log = Self { entries: self.entries.clone(), start: self.start, ..later.clone() };
         log.abort_open();
         let end = end.max(self.end());
@@ -104,7 +116,7 @@ impl Log {
     ///
     /// A partition joins a transaction before it gets its first record. If the log continued with
     /// a transaction `later`, that one may have a marker too.
-    pub(crate) fn end_before_markers(&self, later: &Self, read: &Read) -> i64 {
+    pub fn end_before_markers(&self, later: &Self, read: &Read) -> i64 {
         let open = self.entries.values().filter_map(|(_, outcome)| match outcome {
             Outcome::Open(producer) => Some(producer),
             _ => None,
@@ -118,7 +130,7 @@ impl Log {
     }
 
     /// [`Self::restored`] for a log that was not tiered: the restore owes none of its records.
-    pub(crate) fn restored_without_records(&self, later: &Self, end: i64) -> Self {
+    pub fn restored_without_records(&self, later: &Self, end: i64) -> Self {
         let mut log = self.restored(later, end);
         log.entries.split_off(&end);
         Self { start: 0, start_max: end, ..log }
@@ -126,7 +138,7 @@ impl Log {
 
     /// Takes the records of unanswered writes that `read` has as written. After a restore they may
     /// be there without the write that repeated them.
-    pub(crate) fn adopt_unanswered(&mut self, read: &Read) {
+    pub fn adopt_unanswered(&mut self, read: &Read) {
         for (offset, record) in &read.records {
             if self.unanswered.contains(record) {
                 self.entries.entry(*offset).or_insert_with(|| (record.clone(), Outcome::Plain));
@@ -135,22 +147,22 @@ impl Log {
     }
 
     /// The offset after the last record. Transaction markers may follow.
-    pub(crate) fn end(&self) -> i64 {
+    pub fn end(&self) -> i64 {
         self.entries.last_key_value().map_or(0, |(offset, _)| offset + 1).max(self.start)
     }
 
     /// The offset of the first record whose transaction is open.
-    pub(crate) fn first_open(&self) -> Option<i64> {
+    pub fn first_open(&self) -> Option<i64> {
         self.first_open_from(0)
     }
 
     /// The text that only each of its records has.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = &String> {
+    pub fn ids(&self) -> impl Iterator<Item = &String> {
         self.entries.values().map(|(record, _)| &record.id).filter(|id| !id.is_empty())
     }
 
     /// The ids of the records that a later committed one with the same key has replaced.
-    pub(crate) fn replaced_ids(&self) -> Vec<String> {
+    pub fn replaced_ids(&self) -> Vec<String> {
         let mut later_keys = std::collections::HashSet::new();
         let is_certain = |offset: &i64| self.may_be_purged.iter().all(|it| !it.contains(offset));
         let mut replaced = Vec::new();
@@ -166,7 +178,7 @@ impl Log {
     }
 
     /// Whether the record with `id` can be a committed one that is no longer at `offset`.
-    pub(crate) fn may_have_had(&self, offset: i64, id: &str) -> bool {
+    pub fn may_have_had(&self, offset: i64, id: &str) -> bool {
         match self.entries.get(&offset) {
             Some((record, outcome)) => record.id == id && outcome.is_visible(),
             None => self.unanswered.iter().any(|record| record.id == id),
@@ -174,7 +186,7 @@ impl Log {
     }
 
     /// Whether a committed record with `key` was written at `offset` or later.
-    pub(crate) fn had_key_from(&self, offset: i64, key: &str) -> bool {
+    pub fn had_key_from(&self, offset: i64, key: &str) -> bool {
         self.entries
             .range(offset..)
             .filter(|(offset, _)| !self.may_be_purged.iter().any(|it| it.contains(offset)))
@@ -182,21 +194,31 @@ impl Log {
     }
 
     /// The highest timestamp that a committed record with `key` may have had.
-    pub(crate) fn timestamp_max(&self, key: &str) -> Option<i64> {
+    pub fn timestamp_max(&self, key: &str) -> Option<i64> {
         let visible = self.entries.values().filter(|(_, outcome)| outcome.is_visible());
         let records = visible.map(|(record, _)| record).chain(&self.unanswered);
         records.filter(|record| record.key == key).map(|record| record.timestamp).max()
     }
 
-    pub(crate) fn has_record_after(&self, time: i64) -> bool {
+    pub fn has_record_after(&self, time: i64) -> bool {
         self.entries.values().any(|(record, _)| record.timestamp > time)
     }
 
-    pub(crate) fn compare(&self, seen: &SeenLog) -> Result<(), Mismatch> {
+    pub fn compare(&self, seen: &SeenLog) -> Result<(), Mismatch> {
+        self.compare_while(seen, &BTreeSet::new())
+    }
+
+    /// The same while writes are in flight. Compaction may have removed the records with their keys.
+    pub fn compare_while(
+        &self,
+        seen: &SeenLog,
+        keys_in_flight: &BTreeSet<&str>,
+    ) -> Result<(), Mismatch> {
         let levels = [("read_uncommitted", &seen.uncommitted), ("read_committed", &seen.committed)];
         levels.into_iter().zip([false, true]).try_for_each(|((level, read), is_committed)| {
             let compared = self.check_present(read, is_committed);
-            let compared = compared.and_then(|()| self.check_absent(read, is_committed));
+            let compared =
+                compared.and_then(|()| self.check_absent(read, is_committed, keys_in_flight));
             let (count, Read { start, end, .. }) = (read.records.len(), read);
             compared.map_err(|it| it.of(&format!("{level} has {count} records in {start}..{end}")))
         })
@@ -204,9 +226,23 @@ impl Log {
 
     /// Checks a `read_uncommitted` reader that has continued at `read.start`. A deletion excuses no
     /// record after that, because the reader must get an error instead.
-    pub(crate) fn compare_continued(&self, read: &Read) -> Result<(), Mismatch> {
+    pub fn compare_continued(&self, read: &Read) -> Result<(), Mismatch> {
         let log = Self { start: read.start, ..self.clone() };
-        log.check_present(read, false).and_then(|()| log.check_absent(read, false))
+        log.check_present(read, false)
+            .and_then(|()| log.check_absent(read, false, &BTreeSet::new()))
+    }
+
+    /// [`Self::compare_while`] for what one fetch has returned.
+    pub fn compare_fetched(
+        &self,
+        read: &Read,
+        is_committed: bool,
+        keys_in_flight: &BTreeSet<&str>,
+    ) -> Result<(), Mismatch> {
+        self.check_present(read, is_committed)?;
+        let stable_end = self.first_open_from(read.start).filter(|_| is_committed);
+        let end = read.end.min(stable_end.unwrap_or(i64::MAX));
+        self.check_absent_in(read.start..end, read, is_committed, keys_in_flight)
     }
 
     fn first_open_from(&self, start: i64) -> Option<i64> {
@@ -241,11 +277,27 @@ impl Log {
     }
 
     /// Checks that there is a reason for every record that was not read.
-    fn check_absent(&self, read: &Read, is_committed: bool) -> Result<(), Mismatch> {
-        let was_read = |offset: &i64| read.records.binary_search_by_key(offset, |it| it.0).is_ok();
+    fn check_absent(
+        &self,
+        read: &Read,
+        is_committed: bool,
+        keys_in_flight: &BTreeSet<&str>,
+    ) -> Result<(), Mismatch> {
         let stable_end = self.first_open().filter(|_| is_committed).unwrap_or(i64::MAX);
-        for (offset, entry @ (record, outcome)) in self.entries.range(self.start..) {
-            let is_hidden = *offset >= stable_end || (is_committed && !outcome.is_visible());
+        let offsets = self.start..stable_end.max(self.start);
+        self.check_absent_in(offsets, read, is_committed, keys_in_flight)
+    }
+
+    fn check_absent_in(
+        &self,
+        offsets: Range<i64>,
+        read: &Read,
+        is_committed: bool,
+        keys_in_flight: &BTreeSet<&str>,
+    ) -> Result<(), Mismatch> {
+        let was_read = |offset: &i64| read.records.binary_search_by_key(offset, |it| it.0).is_ok();
+        for (offset, entry @ (record, outcome)) in self.entries.range(offsets) {
+            let is_hidden = is_committed && !outcome.is_visible();
             let is_excused = is_hidden || self.may_be_purged.iter().any(|it| it.contains(offset));
             if is_excused || was_read(offset) || *offset < read.start.min(self.start_max) {
                 continue;
@@ -260,7 +312,8 @@ impl Log {
             let mut same_key = self.entries.iter().filter_map(|(offset, (other, outcome))| {
                 (other.key == record.key && outcome.is_visible()).then_some(offset)
             });
-            let is_superseded = same_key.clone().any(|other| other > offset);
+            let is_superseded = keys_in_flight.contains(&*record.key)
+                || same_key.clone().next_back().is_some_and(|last| last > offset);
             let is_tombstone = record.value.is_none() && outcome.is_visible();
             let is_obsolete = is_superseded || *outcome == Outcome::Aborted;
             if !self.may_be_compacted || !(is_obsolete || is_tombstone) {
@@ -295,7 +348,10 @@ mod tests {
         let records = offsets.iter().map(|at| (*at, log.entries[at].0.clone())).collect();
         let read = Read { start: 0, end: log.end(), records };
         let checked = log.check_present(&read, is_committed);
-        checked.and_then(|()| log.check_absent(&read, is_committed)).err().map(|it| it.rule)
+        checked
+            .and_then(|()| log.check_absent(&read, is_committed, &BTreeSet::new()))
+            .err()
+            .map(|it| it.rule)
     }
 
     #[test]

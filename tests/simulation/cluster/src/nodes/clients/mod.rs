@@ -1,0 +1,192 @@
+//! The clients of a history. They run in one process, and each has connections of its own.
+
+mod groups;
+mod operator;
+mod producers;
+pub(super) mod readers;
+mod shares;
+mod sockets;
+mod transactions;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use parking_lot::Mutex;
+use strandline_client::{Client, ClientOptions};
+use strandline_protocol::ErrorCode;
+use strandline_protocol::codec::Request;
+use strandline_supervisor::spawn_owned;
+use strandline_transport::NodeId;
+use tokio::time::sleep;
+
+use self::sockets::{REBALANCE_TIMEOUT, Sockets};
+use super::ledger::Ledger;
+use super::plan::{Place, Plan};
+use crate::simulator::faults::{Fault, Faults};
+use crate::simulator::network::Network;
+use crate::simulator::random::{self, millis};
+use crate::simulator::trace::fail;
+
+/// What all clients share.
+#[derive(Debug, Clone)]
+pub(super) struct Clients {
+    pub(super) plan: Arc<Plan>,
+    pub(super) ledger: Arc<Mutex<Ledger>>,
+    pub(super) brokers: Arc<Mutex<Vec<NodeId>>>,
+    pub(super) network: Network,
+    pub(super) faults: Faults,
+    /// Whether a share group has read the first partition from its beginning.
+    pub(super) has_share_group: bool,
+    /// Clients that write or change the cluster begin nothing new.
+    pub(super) is_ending: Arc<AtomicBool>,
+}
+
+impl Clients {
+    /// Creates the topics, and starts a random mix of clients.
+    pub(super) async fn run(self) -> Result<(), String> {
+        operator::create_topics(&self).await;
+        for place in self.plan.places() {
+            spawn_owned(producers::write_steadily(self.clone(), place));
+        }
+        let some = || 0..random::pick(&[0, 1, 2]);
+        for id in &transactions::IDS[..some().end] {
+            spawn_owned(transactions::transact(self.clone(), id));
+        }
+        some().for_each(|_| drop(spawn_owned(producers::write_in_bursts(self.clone()))));
+        (0..2).for_each(|_| drop(spawn_owned(readers::read(self.clone()))));
+        some().for_each(|_| drop(spawn_owned(groups::classic_member(self.clone()))));
+        some().for_each(|_| drop(spawn_owned(groups::modern_member(self.clone()))));
+        spawn_owned(groups::audit(self.clone()));
+        for _ in 0..random::range(1..=2) * u32::from(self.has_share_group) {
+            spawn_owned(shares::consume(self.clone()));
+        }
+        if self.plan.has_operator {
+            spawn_owned(operator::operate(self.clone()));
+        }
+        std::future::pending().await
+    }
+
+    /// Waits until the next operation is due.
+    async fn pause(&self) {
+        sleep(millis(0..=self.plan.pause_ms_max)).await;
+        while self.faults.has(Fault::Idle) {
+            sleep(millis(200..=1_000)).await;
+        }
+    }
+
+    /// The same for a client that changes something. It never returns when the history ends.
+    async fn pause_writer(&self) {
+        self.pause().await;
+        if self.is_ending.load(Ordering::Relaxed) {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    async fn connect(&self) -> Session {
+        let sockets = Arc::new(Sockets::new(self.network.clone(), Arc::clone(&self.brokers)));
+        let options = ClientOptions { timeout: 2 * REBALANCE_TIMEOUT, ..ClientOptions::default() };
+        loop {
+            match Client::forwarded(Arc::clone(&sockets) as _, options.clone()).await {
+                Ok(client) => return Session { client: Arc::new(client), sockets },
+                Err(_) => sockets.ask_another(),
+            }
+            back_off().await;
+        }
+    }
+}
+
+async fn back_off() {
+    sleep(millis(100..500)).await;
+}
+
+/// The broker that a request is for.
+#[derive(Debug, Clone, Copy)]
+enum To<'a> {
+    Any,
+    Broker(NodeId),
+    Leader(Place),
+    Group(&'a str),
+    Transaction(&'a str),
+}
+
+#[derive(Debug)]
+struct Session {
+    client: Arc<Client>,
+    sockets: Arc<Sockets>,
+}
+
+/// A broker's refusal.
+#[derive(Debug)]
+struct Refused(ErrorCode);
+
+impl std::fmt::Display for Refused {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.0.name())
+    }
+}
+
+fn check(code: i16) -> Result<()> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::None => Ok(()),
+        code => bail!(Refused(code)),
+    }
+}
+
+/// The code of an error, if a broker has answered.
+fn refusal(error: &anyhow::Error) -> Option<ErrorCode> {
+    error.downcast_ref::<Refused>().map(|refused| refused.0)
+}
+
+/// The code of an error that a real client would pass to its application.
+fn final_refusal(error: &anyhow::Error) -> Option<ErrorCode> {
+    refusal(error).filter(|code| !code.is_retriable() && *code != ErrorCode::ConcurrentTransactions)
+}
+
+/// No fault may give an application such an error.
+fn expect_retriable(what: std::fmt::Arguments<'_>, error: &anyhow::Error) {
+    if final_refusal(error).is_some() {
+        fail(format_args!("{what} has failed for good: {error:#}"));
+    }
+}
+
+impl Session {
+    /// Sends a request once.
+    async fn send<R: Request>(&self, to: To<'_>, request: &R, version: i16) -> Result<R::Response> {
+        let broker = match to {
+            To::Any => self.client.any().await,
+            To::Broker(node) => self.client.broker(i32::try_from(node)?).await,
+            To::Leader((topic, partition)) => self.client.leader(topic, partition).await,
+            To::Group(group) => self.client.coordinator(group).await,
+            To::Transaction(id) => self.client.transaction_coordinator(id).await,
+        }?;
+        Ok(broker.request_at(request, version).await?)
+    }
+
+    /// What a client does between an error and its next attempt.
+    async fn recover(&self, error: &anyhow::Error) {
+        tracing::debug!("a request has failed: {error:#}");
+        back_off().await;
+        self.sockets.ask_another();
+        // A broker that does not answer must not keep the client from those that do.
+        let _ = tokio::time::timeout(Duration::from_secs(1), self.client.metadata(None)).await;
+    }
+
+    /// Repeats `attempt` until it succeeds.
+    async fn persist<T, F: Future<Output = Result<T>>>(
+        &self,
+        what: &str,
+        attempt: impl Fn() -> F,
+    ) -> T {
+        loop {
+            match attempt().await {
+                Ok(done) => return done,
+                Err(error) => {
+                    expect_retriable(format_args!("{what}"), &error);
+                    self.recover(&error).await;
+                }
+            }
+        }
+    }
+}

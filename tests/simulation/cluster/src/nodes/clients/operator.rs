@@ -1,0 +1,118 @@
+//! What an operator does with Kafka's own requests: topics, moves and deletions of records.
+
+use anyhow::Result;
+use strandline_protocol::ErrorCode;
+use strandline_protocol::messages::alter_partition_reassignments_request::{
+    ReassignablePartition, ReassignableTopic,
+};
+use strandline_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use strandline_protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsTopic,
+};
+use strandline_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
+use strandline_protocol::messages::{
+    AlterPartitionReassignmentsRequest, CreateTopicsRequest, DeleteRecordsRequest,
+    IncrementalAlterConfigsRequest,
+};
+use tokio::time::sleep;
+
+use super::{Clients, Session, To, check, shares};
+use crate::nodes::plan::Place;
+use crate::simulator::random::{self, millis, one_in, pick};
+use crate::simulator::trace;
+
+const TIMEOUT_MS: i32 = 4_000;
+const GROUP_RESOURCE: i8 = 32;
+
+/// Topics that exist already stay as they are.
+pub(super) async fn create_topics(clients: &Clients) {
+    let session = clients.connect().await;
+    for topic in &clients.plan.topics {
+        let config = |(name, value): &(&str, String)| CreatableTopicConfig {
+            name: (*name).into(),
+            value: Some(value.as_str().into()),
+        };
+        let topics = vec![CreatableTopic {
+            name: topic.name.into(),
+            num_partitions: topic.partitions,
+            replication_factor: 3,
+            configs: topic.configs.iter().map(config).collect(),
+            ..Default::default()
+        }];
+        let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
+        let create = || async {
+            let code = session.send(To::Any, &request, 7).await?.topics[0].error_code;
+            match ErrorCode::from_code(code) {
+                ErrorCode::TopicAlreadyExists => Ok(()),
+                ErrorCode::InvalidReplicationFactor => anyhow::bail!("brokers are down"),
+                _ => check(code),
+            }
+        };
+        session.persist("CreateTopics", create).await;
+    }
+    let (name, value) = ("share.auto.offset.reset".into(), Some("earliest".into()));
+    let resources = vec![AlterConfigsResource {
+        resource_type: GROUP_RESOURCE,
+        resource_name: shares::GROUP.into(),
+        configs: vec![AlterableConfig { name, value, ..Default::default() }],
+    }];
+    let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
+    let alter =
+        || async { check(session.send(To::Any, &request, 1).await?.responses[0].error_code) };
+    session.persist("IncrementalAlterConfigs", alter).await;
+}
+
+pub(super) async fn operate(clients: Clients) {
+    let session = clients.connect().await;
+    loop {
+        sleep(millis(0..20_000)).await;
+        clients.pause_writer().await;
+        let result = match pick(&clients.plan.places()) {
+            place @ ("plain", _) if one_in(2) => delete_records(&clients, &session, place).await,
+            place => reassign(&clients, &session, place).await,
+        };
+        if let Err(error) = result {
+            session.recover(&error).await;
+        }
+    }
+}
+
+async fn reassign(clients: &Clients, session: &Session, place: Place) -> Result<()> {
+    let mut brokers = clients.brokers.lock().clone();
+    let mut next = || i32::try_from(brokers.swap_remove(random::range(0..brokers.len()))).unwrap();
+    // No replicas cancel a move.
+    let replicas = (!one_in(6)).then(|| vec![next(), next(), next()]);
+    tracing::info!("moving {place:?} to {replicas:?}");
+    let partitions = vec![ReassignablePartition { partition_index: place.1, replicas }];
+    let topics = vec![ReassignableTopic { name: place.0.into(), partitions }];
+    let request =
+        AlterPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics, ..Default::default() };
+    let response = session.send(To::Any, &request, 0).await?;
+    check(response.error_code)?;
+    check(response.responses[0].partitions[0].error_code)?;
+    trace::count("moves", 1);
+    Ok(())
+}
+
+async fn delete_records(clients: &Clients, session: &Session, place: Place) -> Result<()> {
+    let offset = {
+        let mut ledger = clients.ledger.lock();
+        let partition = ledger.partition(place);
+        let offset = random::range(partition.log.start..=partition.log.end());
+        partition.deleted_max = partition.deleted_max.max(offset);
+        offset
+    };
+    tracing::info!("deleting the records of {place:?} before {offset}");
+    let partitions =
+        vec![DeleteRecordsPartition { partition_index: place.1, offset, ..Default::default() }];
+    let topics = vec![DeleteRecordsTopic { name: place.0.into(), partitions }];
+    let response = session
+        .send(To::Leader(place), &DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS }, 2)
+        .await?;
+    check(response.topics[0].partitions[0].error_code)?;
+    clients.ledger.lock().partition(place).log.start = offset;
+    trace::count("deletions of records", 1);
+    Ok(())
+}

@@ -1,0 +1,154 @@
+//! Idempotent producers, which repeat their batches until those are acknowledged.
+
+use std::collections::VecDeque;
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use futures::future::join_all;
+use strandline_protocol::ErrorCode;
+use strandline_protocol::codec::{Records, StrBytes};
+use strandline_protocol::compression::Codec;
+use strandline_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use strandline_protocol::messages::{InitProducerIdRequest, ProduceRequest};
+use strandline_protocol::record_batch::RecordBatchBuilder;
+use strandline_reference::Record;
+
+use super::{Clients, Session, To, check, expect_retriable, refusal};
+use crate::nodes::plan::Place;
+use crate::simulator::process::now;
+use crate::simulator::random::{self, pick};
+
+pub(super) const INIT_VERSION: i16 = 5;
+
+/// The last version in which a transactional producer adds its partitions itself.
+pub(super) const PRODUCE_VERSION: i16 = 11;
+
+/// Below the timeout of a connection.
+const PRODUCE_TIMEOUT_MS: i32 = 4_000;
+
+const CODECS: [Codec; 6] =
+    [Codec::None, Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
+
+/// A producer id and its epoch.
+pub(super) type Identity = (i64, i16);
+
+pub(super) struct Batch {
+    place: Place,
+    records: Vec<Record>,
+    bytes: Bytes,
+    /// Where the known records ended when it was made.
+    floor: i64,
+}
+
+impl Clients {
+    pub(super) fn batch(
+        &self,
+        place: Place,
+        (id, epoch): Identity,
+        sequence: &mut i32,
+        transaction: Option<usize>,
+    ) -> Batch {
+        let mut ledger = self.ledger.lock();
+        let (records, floor) = (ledger.draw(place, transaction), ledger.partition(place).log.end());
+        let builder = RecordBatchBuilder::new(pick(&CODECS)).producer(id, epoch, *sequence);
+        let builder = if transaction.is_some() { builder.transactional() } else { builder };
+        *sequence += i32::try_from(records.len()).unwrap();
+        Batch { place, bytes: Record::encode(&records, builder).unwrap(), records, floor }
+    }
+
+    /// Sends a batch once, with `acks=all`.
+    pub(super) async fn produce(
+        &self,
+        session: &Session,
+        batch: &Batch,
+        transactional_id: Option<&str>,
+        version: i16,
+    ) -> Result<()> {
+        let Batch { place, records, bytes, floor } = batch;
+        let data =
+            PartitionProduceData { index: place.1, records: Some(Records::from(bytes.clone())) };
+        let request = ProduceRequest {
+            transactional_id: transactional_id.map(StrBytes::from),
+            acks: -1,
+            timeout_ms: PRODUCE_TIMEOUT_MS,
+            topic_data: vec![TopicProduceData {
+                name: place.0.into(),
+                partition_data: vec![data],
+                ..Default::default()
+            }],
+        };
+        let response = session.send(To::Leader(*place), &request, version).await?;
+        let found = &response.responses[0].partition_responses[0];
+        check(found.error_code)
+            .with_context(|| format!("produce {} to {place:?}", records[0].id))?;
+        tracing::debug!("{place:?} has {} at {}", records[0].id, found.base_offset);
+        self.ledger.lock().acknowledge(*place, records, found.base_offset, *floor);
+        Ok(())
+    }
+}
+
+async fn identify(session: &Session) -> Identity {
+    let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+    let attempt = || async {
+        let response = session.send(To::Any, &request, INIT_VERSION).await?;
+        check(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
+    };
+    session.persist("InitProducerId", attempt).await
+}
+
+/// Writes one batch at a time, and tells the checks of progress how long it waits.
+pub(super) async fn write_steadily(clients: Clients, place: Place) {
+    let session = clients.connect().await;
+    let (identity, mut sequence) = (identify(&session).await, 0);
+    loop {
+        clients.pause_writer().await;
+        let (batch, began) = (clients.batch(place, identity, &mut sequence, None), now());
+        clients.ledger.lock().partition(place).waits_since = Some(began);
+        session
+            .persist("a write", || clients.produce(&session, &batch, None, PRODUCE_VERSION))
+            .await;
+        let mut ledger = clients.ledger.lock();
+        let partition = ledger.partition(place);
+        (partition.waits_since, partition.last_write) = (None, began);
+    }
+}
+
+/// Has up to five batches in flight, and becomes a new producer now and then.
+pub(super) async fn write_in_bursts(clients: Clients) {
+    let session = clients.connect().await;
+    loop {
+        let (place, identity, mut sequence) =
+            (pick(&clients.plan.places()), identify(&session).await, 0);
+        for _ in 0..random::range(1..20) {
+            clients.pause_writer().await;
+            let batch = |_| clients.batch(place, identity, &mut sequence, None);
+            write_burst(&clients, &session, (0..random::range(1..=5)).map(batch).collect()).await;
+        }
+    }
+}
+
+async fn write_burst(clients: &Clients, session: &Session, mut batches: VecDeque<Batch>) {
+    while let Some(Batch { place: (topic, partition), .. }) = batches.front() {
+        // Requests keep their order only on a connection that is open already.
+        if let Err(error) = session.client.leader(topic, *partition).await {
+            session.recover(&error.into()).await;
+            continue;
+        }
+        let sent =
+            batches.iter().map(|batch| clients.produce(session, batch, None, PRODUCE_VERSION));
+        let mut results = join_all(sent).await.into_iter();
+        while let Some(result) = results.next() {
+            let Err(error) = result else {
+                batches.pop_front();
+                continue;
+            };
+            expect_retriable(format_args!("the first write in flight"), &error);
+            for later in results.by_ref().filter_map(Result::err) {
+                if refusal(&later) != Some(ErrorCode::OutOfOrderSequenceNumber) {
+                    expect_retriable(format_args!("a later write in flight"), &later);
+                }
+            }
+            session.recover(&error).await;
+        }
+    }
+}

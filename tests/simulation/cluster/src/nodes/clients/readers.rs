@@ -1,0 +1,145 @@
+//! Consumers without a group: of new and old records, from leaders and followers, and of whole logs.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, Result, ensure};
+use strandline_client::{EARLIEST, FETCH_BY_NAME, Fetched, Isolation, LATEST};
+use strandline_protocol::ErrorCode;
+use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use strandline_protocol::messages::{FetchRequest, ListOffsetsRequest};
+use strandline_reference::{Read, SeenLog};
+
+use super::{Clients, Session, To, check, expect_retriable, refusal};
+use crate::nodes::ledger::decode;
+use crate::nodes::plan::Place;
+use crate::simulator::random::{self, one_in, pick};
+use crate::simulator::trace::fail;
+
+const LIST_OFFSETS_VERSION: i16 = 7;
+const FETCH_WAIT_MS: i32 = 500;
+const LEVELS: [Isolation; 2] = [Isolation::ReadUncommitted, Isolation::ReadCommitted];
+
+impl Session {
+    pub(super) async fn offset(
+        &self,
+        place: Place,
+        timestamp: i64,
+        isolation: Isolation,
+    ) -> Result<i64> {
+        let partitions = vec![ListOffsetsPartition {
+            partition_index: place.1,
+            timestamp,
+            ..Default::default()
+        }];
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            isolation_level: isolation as i8,
+            topics: vec![ListOffsetsTopic { name: place.0.into(), partitions }],
+            ..Default::default()
+        };
+        let response = self.send(To::Leader(place), &request, LIST_OFFSETS_VERSION).await?;
+        let found = &response.topics[0].partitions[0];
+        check(found.error_code).with_context(|| format!("list offsets of {place:?}"))?;
+        Ok(found.offset)
+    }
+
+    pub(super) async fn fetch(
+        &self,
+        to: To<'_>,
+        place: Place,
+        offset: i64,
+        isolation: Isolation,
+    ) -> Result<Fetched> {
+        // Small fetches begin in the middle of segments and transactions.
+        let max_bytes = pick(&[500, 8 << 10, 1 << 20]);
+        let partitions = vec![FetchPartition {
+            partition: place.1,
+            current_leader_epoch: -1,
+            fetch_offset: offset,
+            partition_max_bytes: max_bytes,
+            ..Default::default()
+        }];
+        let request = FetchRequest {
+            isolation_level: isolation as i8,
+            replica_id: -1,
+            max_wait_ms: FETCH_WAIT_MS,
+            min_bytes: 1,
+            max_bytes,
+            session_epoch: -1,
+            topics: vec![FetchTopic { topic: place.0.into(), partitions, ..Default::default() }],
+            ..Default::default()
+        };
+        let mut response = self.send(to, &request, FETCH_BY_NAME).await?;
+        check(response.error_code)?;
+        let found = response.responses.remove(0).partitions.remove(0);
+        // Consumers do not retry this error.
+        if found.error_code == ErrorCode::CorruptMessage.code() {
+            fail(format_args!("{place:?} is damaged at {offset}"));
+        }
+        check(found.error_code).with_context(|| format!("fetch {place:?} at {offset}"))?;
+        Ok(Fetched::of(found, isolation))
+    }
+
+    async fn read_whole(&self, place: Place, isolation: Isolation) -> Result<Read> {
+        let start = self.offset(place, EARLIEST, isolation).await?;
+        let end = self.offset(place, LATEST, isolation).await?;
+        let mut whole = Read { start, end: start, records: Vec::new() };
+        while whole.end < end {
+            let fetched = self.fetch(To::Leader(place), place, whole.end, isolation).await?;
+            let (read, _) = decode(whole.end, &fetched);
+            ensure!(read.end > whole.end, "{place:?} has no records at {} of {end}", whole.end);
+            whole.end = read.end;
+            whole.records.extend(read.records);
+        }
+        Ok(whole)
+    }
+}
+
+/// Follows a partition for a while, from its start or from any offset.
+pub(super) async fn read(clients: Clients) {
+    let session = clients.connect().await;
+    loop {
+        let (place, isolation) = (pick(&clients.plan.places()), pick(&LEVELS));
+        if let Err(error) = follow(&clients, &session, place, isolation).await {
+            if refusal(&error) != Some(ErrorCode::OffsetOutOfRange) {
+                expect_retriable(format_args!("a read"), &error);
+            }
+            session.recover(&error).await;
+        }
+    }
+}
+
+async fn follow(
+    clients: &Clients,
+    session: &Session,
+    place: Place,
+    isolation: Isolation,
+) -> Result<()> {
+    clients.pause().await;
+    let start = session.offset(place, EARLIEST, isolation).await?;
+    clients.ledger.lock().check_start(place, start);
+    let end = clients.ledger.lock().partition(place).log.end().max(start);
+    let mut next = pick(&[start, end, random::range(start..=end)]);
+    let to = if one_in(4) { To::Broker(pick(&clients.brokers.lock())) } else { To::Leader(place) };
+    for _ in 0..random::range(1..10) {
+        let fetched = session.fetch(to, place, next, isolation).await?;
+        let is_committed = isolation == Isolation::ReadCommitted;
+        next = clients.ledger.lock().check_fetch(place, next, &fetched, is_committed);
+        clients.pause().await;
+    }
+    Ok(())
+}
+
+/// Reads every partition once, at both isolation levels.
+pub(in crate::nodes) async fn read_all(clients: &Clients) -> Result<BTreeMap<Place, SeenLog>> {
+    let (session, mut seen) = (clients.connect().await, BTreeMap::new());
+    for place in clients.plan.places() {
+        // In this order, so that a log is stable as far as the first reader has come.
+        let uncommitted = session.read_whole(place, LEVELS[0]).await?;
+        let committed = session.read_whole(place, LEVELS[1]).await?;
+        seen.insert(place, SeenLog { uncommitted, committed });
+    }
+    super::groups::check_offsets(clients, &session).await?;
+    Ok(seen)
+}

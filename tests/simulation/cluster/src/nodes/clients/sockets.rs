@@ -1,0 +1,90 @@
+//! The connections of one client, over the simulated network.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use strandline_client::{ForwardedResponse, Forwarder};
+use strandline_protocol::ApiKey;
+use strandline_supervisor::spawn_owned;
+use strandline_transport::{NodeId, Stream};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
+
+use crate::simulator::network::Network;
+use crate::simulator::random::pick;
+
+/// A client closes a connection on which a response takes longer.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const REBALANCE_TIMEOUT: Duration = Duration::from_secs(35);
+
+const IN_FLIGHT_MAX: usize = 64;
+
+type Exchange = (Bytes, oneshot::Sender<Bytes>);
+
+#[derive(Debug)]
+pub(super) struct Sockets {
+    network: Network,
+    bootstrap: Arc<Mutex<Vec<NodeId>>>,
+    /// The broker that is asked for metadata.
+    any: Mutex<Option<NodeId>>,
+    open: Mutex<BTreeMap<NodeId, mpsc::Sender<Exchange>>>,
+}
+
+impl Sockets {
+    pub(super) fn new(network: Network, bootstrap: Arc<Mutex<Vec<NodeId>>>) -> Self {
+        Self { network, bootstrap, any: Mutex::default(), open: Mutex::default() }
+    }
+
+    /// The broker may be cut off, and know nothing new.
+    pub(super) fn ask_another(&self) {
+        *self.any.lock() = None;
+    }
+}
+
+impl Forwarder for Sockets {
+    fn forward(&self, broker: Option<i32>, request: Bytes) -> ForwardedResponse {
+        let node = match broker {
+            Some(id) => id.unsigned_abs().into(),
+            None => *self.any.lock().get_or_insert_with(|| pick(&self.bootstrap.lock())),
+        };
+        let mut open = self.open.lock();
+        open.retain(|_, socket| !socket.is_closed());
+        let socket = open.entry(node).or_insert_with(|| {
+            let (socket, requests) = mpsc::channel(IN_FLIGHT_MAX);
+            spawn_owned(exchange(self.network.clone(), node, requests));
+            socket
+        });
+        let (answer, answered) = oneshot::channel();
+        drop(socket.try_send((request, answer)));
+        Box::pin(async { answered.await.map_err(|_| io::ErrorKind::ConnectionReset.into()) })
+    }
+}
+
+/// Carries requests in order, until the connection breaks or a response is late.
+async fn exchange(
+    network: Network,
+    node: NodeId,
+    mut requests: mpsc::Receiver<Exchange>,
+) -> Option<()> {
+    let Stream { mut sender, mut receiver } = network.dial(node).await?;
+    let mut waiting = VecDeque::<(Instant, oneshot::Sender<Bytes>)>::new();
+    loop {
+        let deadline = waiting.front().map(|(deadline, _)| *deadline);
+        tokio::select! {
+            next = requests.recv() => {
+                let (request, answer) = next?;
+                let api = ApiKey::from_code(i16::from_be_bytes([request[0], request[1]]));
+                let is_rebalance = matches!(api, Some(ApiKey::JoinGroup | ApiKey::SyncGroup));
+                let timeout = if is_rebalance { REBALANCE_TIMEOUT } else { REQUEST_TIMEOUT };
+                waiting.push_back((Instant::now() + timeout, answer));
+                sender.send(request).await.ok()?;
+            }
+            response = receiver.receive() => drop(waiting.pop_front()?.1.send(response.ok()??)),
+            () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return None,
+        }
+    }
+}

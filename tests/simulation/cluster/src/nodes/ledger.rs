@@ -1,0 +1,350 @@
+//! What the clients have written and seen. It keeps the reference of `model` up to date while
+//! writes are in flight and transactions are undecided, and compares every read with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use strandline_client::Fetched;
+use strandline_reference::{Log, Mismatch, Outcome, Read, Record, SeenLog};
+
+use super::plan::{Place, Plan};
+use crate::cluster::CLOCK_ERROR_MAX_MS;
+use crate::simulator::process::{now, true_unix_millis};
+use crate::simulator::random::{self, one_in, pick};
+use crate::simulator::trace::{self, fail};
+
+/// Few, so that compaction has much to remove.
+const KEYS: u32 = 12;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Transaction {
+    Open,
+    /// Its commit was sent. The first answer or reader that knows the outcome decides it.
+    Committing,
+    Committed,
+    Aborted,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Partition {
+    pub(super) log: Log,
+    /// The records that were sent, and neither acknowledged nor read, by their ids.
+    in_flight: BTreeMap<String, Record>,
+    retention_ms: i64,
+    /// DeleteRecords may have reached this offset.
+    pub(super) deleted_max: i64,
+    /// Since when its idempotent producer waits for an acknowledgement.
+    pub(super) waits_since: Option<Duration>,
+    /// When the last write began that was acknowledged.
+    pub(super) last_write: Duration,
+    /// The offsets that the share group has received, and those that it has accepted.
+    pub(super) delivered: BTreeSet<i64>,
+    pub(super) accepted: BTreeSet<i64>,
+}
+
+/// The commits of one group in one partition.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Commits {
+    pub(super) sent: BTreeSet<i64>,
+    pub(super) highest_acknowledged: Option<i64>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Ledger {
+    pub(super) partitions: BTreeMap<Place, Partition>,
+    pub(super) transactions: Vec<Transaction>,
+    pub(super) commits: BTreeMap<(&'static str, Place), Commits>,
+    /// By transactional id, the last committed transaction that had offsets.
+    pub(super) transactional_offsets: BTreeMap<&'static str, usize>,
+    /// Whether a clock has been ahead, by which retention may have applied early.
+    pub(super) has_had_fast_clock: bool,
+    records: u64,
+}
+
+/// The transaction of a record, which is a part of its id.
+fn transaction_of(record: &Record) -> Option<usize> {
+    record.id.split_once('/')?.0.parse().ok()
+}
+
+fn report((topic, partition): Place, result: Result<(), Mismatch>) {
+    if let Some(mismatch) = result.err().filter(|mismatch| mismatch.is_final) {
+        fail(mismatch.of(&format!("{topic}-{partition}")));
+    }
+}
+
+/// The records of a response from `start` on, without those that it lists as aborted, and then those.
+pub(super) fn decode(start: i64, fetched: &Fetched) -> (Read, Vec<(i64, Record)>) {
+    let (mut read, mut aborted) = (Read { start, end: start, records: Vec::new() }, Vec::new());
+    for (batch, is_aborted) in fetched.batches().unwrap() {
+        read.end = read.end.max(batch.header().end_offset());
+        if !batch.header().attributes.is_control() {
+            let views = batch.records(usize::MAX).unwrap();
+            let views = views.into_iter().map(Result::unwrap).filter(|view| view.offset >= start);
+            let records = if is_aborted { &mut aborted } else { &mut read.records };
+            records.extend(views.map(|view| (view.offset, Record::decode(&view))));
+        }
+    }
+    (read, aborted)
+}
+
+impl Ledger {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let mut ledger = Self::default();
+        for topic in &plan.topics {
+            let mut partition =
+                Partition { retention_ms: topic.retention_ms, ..Default::default() };
+            partition.log.may_be_compacted = topic.is_compacted;
+            ledger.partitions.extend(topic.places().map(|place| (place, partition.clone())));
+        }
+        ledger
+    }
+
+    pub(super) fn partition(&mut self, place: Place) -> &mut Partition {
+        self.partitions.get_mut(&place).unwrap()
+    }
+
+    /// Draws the records of a batch that is about to be sent.
+    pub(super) fn draw(&mut self, place: Place, transaction: Option<usize>) -> Vec<Record> {
+        let prefix = transaction.map_or_else(String::new, |number| format!("{number}/"));
+        // Leaders pack only batches of some size.
+        let repeats_max = pick(&[3, 3, 3, 200]);
+        let mut record = |_| {
+            self.records += 1;
+            let id = format!("{prefix}{:06}", self.records);
+            // A tombstone that vanishes would hide the outcome of its transaction.
+            let has_value = transaction.is_some() || !one_in(10);
+            let value = has_value.then(|| id.repeat(random::range(0..=repeats_max)));
+            let key = format!("k{}", random::range(0..KEYS));
+            Record { key, value, timestamp: true_unix_millis(), id }
+        };
+        let records: Vec<Record> = (0..random::range(1..=4)).map(&mut record).collect();
+        let sent = records.iter().map(|record| (record.id.clone(), record.clone()));
+        self.partition(place).in_flight.extend(sent);
+        records
+    }
+
+    /// `floor` is where the known records ended when the batch was first sent.
+    pub(super) fn acknowledge(
+        &mut self,
+        place: Place,
+        records: &[Record],
+        offset: i64,
+        floor: i64,
+    ) {
+        trace::count("batches acknowledged", 1);
+        if offset < floor {
+            fail(format_args!(
+                "{place:?}: {records:?} got offset {offset}, which is below {floor}"
+            ));
+        }
+        for (offset, record) in (offset..).zip(records) {
+            self.see(place, offset, record);
+        }
+    }
+
+    /// A record is at this offset from now on, and nowhere else.
+    pub(super) fn see(&mut self, place: Place, offset: i64, record: &Record) {
+        let outcome = transaction_of(record).map_or(Outcome::Plain, |it| self.outcome(it));
+        let Partition { log, in_flight, .. } = self.partition(place);
+        if let Some(sent) = in_flight.remove(&record.id) {
+            report(place, log.insert(offset, sent, outcome));
+        }
+        let known = log.entries(offset..offset + 1).next().map(|(_, known, _)| known);
+        if known != Some(record) {
+            fail(format_args!("{place:?}: at {offset} is {record:?}, and should be {known:?}"));
+        }
+    }
+
+    fn outcome(&self, number: usize) -> Outcome {
+        match self.transactions[number] {
+            Transaction::Open | Transaction::Committing => Outcome::Open(number),
+            Transaction::Committed => Outcome::Committed,
+            Transaction::Aborted => Outcome::Aborted,
+        }
+    }
+
+    pub(super) fn decide(&mut self, number: usize, is_committed: bool) {
+        use Transaction::{Aborted, Committed, Committing, Open};
+        let decided = if is_committed { Committed } else { Aborted };
+        match (self.transactions[number], decided) {
+            (Committed, Committed) | (Aborted, Aborted) => return,
+            (Committing, _) | (Open, Aborted) => self.transactions[number] = decided,
+            (known, _) => {
+                fail(format_args!("transaction {number} is {known:?}, and shows as {decided:?}"))
+            }
+        }
+        trace::count(&format!("transactions {decided:?}"), 1);
+        let outcome = self.outcome(number);
+        self.partitions.values_mut().for_each(|partition| partition.log.decide(number, outcome));
+    }
+
+    /// Checks the response to a fetch from `start`, and returns where the next one begins.
+    pub(super) fn check_fetch(
+        &mut self,
+        place: Place,
+        start: i64,
+        fetched: &Fetched,
+        is_committed: bool,
+    ) -> i64 {
+        let (read, aborted) = decode(start, fetched);
+        self.learn(place, &read, &aborted, is_committed);
+        trace::count("records read", read.records.len() as u64);
+        let Partition { log, in_flight, .. } = &self.partitions[&place];
+        let mut keys_in_flight = BTreeSet::new();
+        if log.may_be_compacted {
+            let later = log.entries(start..i64::MAX);
+            let open = later.filter(|(.., outcome)| matches!(outcome, Outcome::Open(_)));
+            let records = open.map(|(_, record, _)| record).chain(in_flight.values());
+            keys_in_flight.extend(records.map(|record| &*record.key));
+        }
+        // Compaction may have removed a record whose commit is not known yet.
+        let mut passed = log.entries(start..read.end).map(|(.., outcome)| outcome);
+        if !(is_committed && passed.any(|outcome| matches!(outcome, Outcome::Open(_)))) {
+            report(place, log.compare_fetched(&read, is_committed, &keys_in_flight));
+        }
+        read.end
+    }
+
+    /// Takes from a read the offsets of records in flight, and the outcomes of transactions.
+    pub(super) fn learn(
+        &mut self,
+        place: Place,
+        read: &Read,
+        aborted: &[(i64, Record)],
+        is_committed: bool,
+    ) {
+        for (offset, record) in read.records.iter().chain(aborted) {
+            self.see(place, *offset, record);
+        }
+        if !is_committed {
+            return;
+        }
+        let Partition { log, .. } = &self.partitions[&place];
+        let mut outcomes = Vec::new();
+        for (offset, record, _) in log.entries(read.start..read.end) {
+            let is_read = read.records.binary_search_by_key(&offset, |it| it.0).is_ok();
+            let is_listed = aborted.iter().any(|it| it.0 == offset);
+            if is_read || is_listed || !log.may_be_compacted {
+                outcomes.extend(transaction_of(record).map(|number| (number, is_read)));
+            }
+        }
+        outcomes.into_iter().for_each(|(number, is_read)| self.decide(number, is_read));
+    }
+
+    /// Lets the log start wherever retention or a deletion may have reached by now.
+    fn allow_deletions(&mut self, place: Place) {
+        let early_ms = if self.has_had_fast_clock { CLOCK_ERROR_MAX_MS } else { 0 };
+        let Partition { log, retention_ms, deleted_max, .. } = self.partition(place);
+        let oldest_ms = true_unix_millis() + early_ms - *retention_ms;
+        let is_kept = |record: &Record| log.may_be_compacted || record.timestamp >= oldest_ms;
+        let kept = log.entries(*deleted_max..i64::MAX).find(|(_, record, _)| is_kept(record));
+        log.start_max = kept.map_or(i64::MAX, |(offset, ..)| offset);
+    }
+
+    /// I18 and I21: nothing is deleted before its time.
+    pub(super) fn check_start(&mut self, place: Place, start: i64) {
+        self.allow_deletions(place);
+        let start_max = self.partition(place).log.start_max;
+        if start > start_max {
+            fail(format_args!("{place:?} starts at {start}, but has to keep {start_max}"));
+        }
+    }
+
+    /// Compares whole logs, which were read while nothing was written.
+    pub(super) fn compare(&mut self, seen: &BTreeMap<Place, SeenLog>) -> Result<(), Mismatch> {
+        for (place, SeenLog { uncommitted, committed }) in seen {
+            self.learn(*place, uncommitted, &[], false);
+            self.learn(*place, committed, &[], true);
+            if committed.end < uncommitted.end {
+                let detail =
+                    format!("{place:?} is stable up to {} of {}", committed.end, uncommitted.end);
+                return Err(Mismatch::behind("a transaction never ends", detail));
+            }
+        }
+        // Nothing is left of these.
+        for number in 0..self.transactions.len() {
+            if matches!(self.outcome(number), Outcome::Open(_)) {
+                self.decide(number, false);
+            }
+        }
+        for (place, seen) in seen {
+            self.allow_deletions(*place);
+            let Partition { log, in_flight, .. } = &self.partitions[place];
+            // A write that was given up may have replaced a record before compaction removed it.
+            let keys =
+                in_flight.values().filter(|it| it.value.is_none()).map(|it| &*it.key).collect();
+            let compared = log.compare_while(seen, &keys);
+            compared.map_err(|mismatch| mismatch.of(&format!("{place:?}")))?;
+        }
+        Ok(())
+    }
+
+    /// Goes back to what a restore has found. It owes what was known at its point, which is `owed`.
+    /// A later transaction is committed with all of its records, or else aborted.
+    pub(super) fn restore(&mut self, owed: &Self, seen: &BTreeMap<Place, SeenLog>) {
+        let visible = seen.values().flat_map(|seen| &seen.committed.records);
+        let visible = visible.filter_map(|(_, record)| transaction_of(record));
+        let visible: BTreeSet<_> =
+            visible.chain(self.transactional_offsets.values().copied()).collect();
+        for (number, state) in self.transactions.iter_mut().enumerate() {
+            let is_owed = owed.transactions.get(number) == Some(&Transaction::Committed);
+            if *state == Transaction::Committed && !is_owed && !visible.contains(&number) {
+                // Compaction may have removed all that was visible of it.
+                *state = Transaction::Committing;
+            }
+        }
+        for (place, SeenLog { uncommitted, .. }) in seen {
+            let (former, owed) = (&self.partitions[place], &owed.partitions[place]);
+            // The markers that the restore adds take the offsets of records that it lacks.
+            let found_end = uncommitted.records.last().map_or(uncommitted.start, |it| it.0 + 1);
+            let mut log = Log::default();
+            (log.start, log.may_be_compacted) = (owed.log.start, owed.log.may_be_compacted);
+            for (offset, record, _) in former.log.entries(0..i64::MAX) {
+                let outcome = transaction_of(record).map_or(Outcome::Plain, |it| self.outcome(it));
+                let is_deleted = offset < former.deleted_max && offset >= owed.log.end();
+                let is_owed = offset < owed.log.end() || outcome == Outcome::Committed;
+                let is_read = || uncommitted.records.iter().any(|it| it.0 == offset);
+                if (is_owed || offset < found_end) && (!is_deleted || is_read()) {
+                    report(*place, log.insert(offset, record.clone(), outcome));
+                }
+            }
+            let partition = self.partition(*place);
+            partition.log = log;
+            partition.delivered.split_off(&found_end);
+            partition.accepted.clear();
+        }
+    }
+
+    /// The same for the groups. Offsets beyond a restored log are cut to its end.
+    pub(super) fn restore_commits(&mut self, owed: &Self) {
+        self.transactional_offsets.clone_from(&owed.transactional_offsets);
+        for (key, commits) in &mut self.commits {
+            commits.highest_acknowledged =
+                owed.commits.get(key).and_then(|it| it.highest_acknowledged);
+            commits.sent.extend(0..commits.sent.last().copied().unwrap_or(0));
+        }
+    }
+
+    /// Groups may have expired.
+    pub(super) fn forget_commits(&mut self) {
+        self.commits.values_mut().for_each(|commits| commits.highest_acknowledged = None);
+        self.transactional_offsets.clear();
+        self.partitions.values_mut().for_each(|partition| partition.accepted.clear());
+    }
+
+    /// No client waits any more.
+    pub(super) fn end_clients(&mut self) {
+        self.partitions.values_mut().for_each(|partition| partition.waits_since = None);
+        for number in 0..self.transactions.len() {
+            if self.transactions[number] == Transaction::Open {
+                self.decide(number, false);
+            }
+        }
+    }
+
+    /// The longest that a write has waited by now.
+    pub(super) fn longest_wait(&self) -> Duration {
+        let earliest = self.partitions.values().filter_map(|partition| partition.waits_since).min();
+        earliest.map_or(Duration::ZERO, |since| now().saturating_sub(since))
+    }
+}

@@ -1,0 +1,173 @@
+//! Whole brokers on the machines of a cluster, with their store and their clients.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strandline_admin_api::Endpoint;
+use strandline_metadata::PartitionRegistration;
+use strandline_settings::Settings;
+use strandline_transport::NodeId;
+
+use super::clients::Clients;
+use super::environment::Simulated;
+use super::ledger::Ledger;
+use super::plan::Plan;
+use super::progress::Progress;
+use super::truth::HealthWatch;
+use super::{Cluster, broker};
+use crate::cluster::{Loss, Product};
+use crate::simulator::faults::Fault;
+use crate::simulator::process::End;
+use crate::simulator::random::{self, one_in, pick};
+use crate::simulator::store::Store;
+use crate::simulator::{CLIENTS, Simulator};
+
+/// How long an operator waits for the answer to a request of the admin API.
+const ADMIN_TIMEOUT: Duration = Duration::from_secs(20);
+
+pub(crate) struct WholeNodes {
+    pub(super) clients: Clients,
+    pub(super) store: Store,
+    /// The broker that may be drained.
+    pub(super) drained: Option<i32>,
+    /// Whether every partition has had all its replicas in sync since a disk was last lost.
+    has_reserve: bool,
+    progress: Progress,
+    health: HealthWatch,
+}
+
+impl WholeNodes {
+    pub(super) fn new(simulator: &mut Simulator, plan: Plan) -> Self {
+        let clients = Clients {
+            ledger: Arc::new(Mutex::new(Ledger::new(&plan))),
+            plan: Arc::new(plan),
+            brokers: Arc::default(),
+            network: simulator.network.clone(),
+            faults: simulator.faults.clone(),
+            has_share_group: one_in(2),
+            is_ending: Arc::default(),
+        };
+        let (store, progress, health) =
+            (Store::start(simulator), Default::default(), Default::default());
+        Self { clients, store, drained: None, has_reserve: false, progress, health }
+    }
+}
+
+pub(super) fn is_whole(partition: &PartitionRegistration) -> bool {
+    partition.isr.len() == 3 && partition.replicas.len() == 3 && partition.reassignment.is_none()
+}
+
+impl Product for WholeNodes {
+    fn start(cluster: &mut Cluster, node: NodeId) {
+        *cluster.product.clients.brokers.lock() = cluster.nodes();
+        let (machine, settings) = (&cluster.machines[&node], cluster.node_settings(node));
+        let (Self { clients, store, .. }, has_lost_disk) =
+            (&cluster.product, machine.loss == Some(Loss::Empty));
+        cluster.simulator.start(node, |process| {
+            let environment = Simulated {
+                process,
+                handle: Arc::clone(&machine.handle),
+                disk: machine.disk.clone(),
+                faults: clients.faults.clone(),
+                network: clients.network.clone(),
+                store: store.for_node(node),
+                snapshot_log_bytes: cluster.settings.snapshot_log_bytes,
+                journal_file_bytes: clients.plan.journal_file_bytes,
+            };
+            broker::run(environment, settings, has_lost_disk)
+        });
+    }
+
+    fn check(cluster: &mut Cluster) {
+        let is_ahead = |fault| matches!(fault, Fault::WrongClock(_, 1..));
+        cluster.product.clients.ledger.lock().has_had_fast_clock |= cluster.faults().any(is_ahead);
+        if cluster.voters.is_none()
+            || cluster.machines.values().any(|machine| machine.loss.is_some())
+        {
+            cluster.product.has_reserve = false;
+        } else if !cluster.product.has_reserve
+            && let Some(newest) = cluster.newest()
+        {
+            cluster.product.has_reserve =
+                newest.topology().partitions().all(|(_, it)| is_whole(it));
+        }
+        let mut progress = std::mem::take(&mut cluster.product.progress);
+        let mut health = std::mem::take(&mut cluster.product.health);
+        progress.check(cluster);
+        health.check(cluster);
+        (cluster.product.progress, cluster.product.health) = (progress, health);
+    }
+
+    fn last_write(_: &Cluster) -> Option<Duration> {
+        None
+    }
+
+    fn survives_loss(cluster: &Cluster, _: NodeId, _: Loss) -> bool {
+        cluster.product.has_reserve && cluster.product.clients.plan.min_isr > 1
+    }
+}
+
+impl Cluster {
+    pub(super) fn node_settings(&self, node: NodeId) -> Settings {
+        let machine = &self.machines[&node];
+        self.product.clients.plan.settings(
+            self.settings,
+            (node, &machine.slot, &machine.disk),
+            &self.nodes(),
+        )
+    }
+
+    pub(super) fn any_node(&self) -> Option<NodeId> {
+        let running: Vec<_> = self.running().map(|(node, _)| node).collect();
+        (!running.is_empty()).then(|| pick(&running))
+    }
+
+    /// Sends a request of the admin API to a running node. The answer is `None` after an error.
+    pub(super) fn send<E>(&self, node: NodeId, request: E) -> Arc<OnceLock<Option<E::Response>>>
+    where
+        E: Endpoint<Response: Send + Sync> + Send + Sync + 'static,
+    {
+        let admin = self.machines[&node].handle.admin.get().unwrap().clone();
+        let answer = Arc::new(OnceLock::new());
+        let shared = Arc::clone(&answer);
+        self.simulator.spawn(node, async move {
+            let result = admin.call(request).await;
+            let result =
+                result.inspect_err(|error| tracing::debug!("the admin API refuses: {error}"));
+            shared.get_or_init(|| result.ok());
+        });
+        answer
+    }
+
+    /// The same, and waits for the answer.
+    pub(super) fn ask<E>(&mut self, node: NodeId, request: E) -> Option<E::Response>
+    where
+        E: Endpoint<Response: Send + Sync + Clone> + Send + Sync + 'static,
+    {
+        let answer = self.send(node, request);
+        self.run_until(ADMIN_TIMEOUT, |_| answer.get().is_some());
+        answer.get()?.clone()
+    }
+
+    /// Starts the process of the clients.
+    pub(super) fn start_in_clients<F>(&mut self, main: impl FnOnce(Clients) -> F + Send + 'static)
+    where
+        F: Future<Output = Result<(), String>> + Send + 'static,
+    {
+        let clients = self.product.clients.clone();
+        self.simulator.start(CLIENTS, |_| async move {
+            let _link = clients.network.link(random::uuid());
+            main(clients).await
+        });
+    }
+
+    pub(super) fn start_clients(&mut self) {
+        self.start_in_clients(Clients::run);
+    }
+
+    pub(super) fn stop_clients(&mut self) {
+        self.simulator.end(CLIENTS, End::Killed);
+        self.product.clients.ledger.lock().end_clients();
+    }
+}

@@ -1,0 +1,200 @@
+//! The object store, in a process of its own: a request takes effect although its sender has given
+//! up or died. As with S3, the answer to a write that took effect may be an error, or never come.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use async_trait::async_trait;
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt as _, StreamExt as _, TryFutureExt as _, TryStreamExt as _};
+use object_store::memory::InMemory;
+use object_store::path::Path;
+use object_store::{
+    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta,
+    ObjectStore, ObjectStoreExt as _, PutMultipartOptions, PutOptions, PutPayload, PutResult,
+    Result,
+};
+use parking_lot::Mutex;
+use strandline_transport::NodeId;
+use tokio::runtime::Handle;
+use tokio::time::sleep;
+
+use super::faults::{Fault, Faults};
+use super::process::true_unix_millis;
+use super::random::{self, one_in, pick};
+use super::{STORE, Simulator, trace};
+
+/// The store as one node sees it.
+#[derive(Debug, Clone)]
+pub(crate) struct Store {
+    objects: Arc<Objects>,
+    runtime: Handle,
+    faults: Faults,
+    node: NodeId,
+    /// The longest way of a request or an answer without a fault.
+    latency_ms: u64,
+}
+
+#[derive(Debug, Default)]
+struct Objects {
+    memory: InMemory,
+    /// `memory` has the real times.
+    written_ms: Mutex<BTreeMap<Path, i64>>,
+}
+
+impl Objects {
+    fn note_write(&self, path: Path) {
+        self.written_ms.lock().insert(path, true_unix_millis());
+    }
+
+    fn correct(&self, meta: &mut ObjectMeta) {
+        let ms = self.written_ms.lock()[&meta.location].unsigned_abs();
+        meta.last_modified = (UNIX_EPOCH + Duration::from_millis(ms)).into();
+    }
+}
+
+fn unavailable() -> Error {
+    Error::Generic { store: "simulated", source: "503 Service Unavailable".into() }
+}
+
+impl Store {
+    pub(crate) fn start(simulator: &mut Simulator) -> Self {
+        simulator.start(STORE, |_| std::future::pending());
+        Self {
+            objects: Arc::default(),
+            runtime: simulator.runtime(STORE).clone(),
+            faults: simulator.faults.clone(),
+            node: STORE,
+            latency_ms: pick(&[2, 20, 20, 80]),
+        }
+    }
+
+    pub(crate) fn for_node(&self, node: NodeId) -> Arc<dyn ObjectStore> {
+        Arc::new(Self { node, ..self.clone() })
+    }
+
+    fn request<T, F, E>(
+        &self,
+        name: &str,
+        execute: E,
+    ) -> impl Future<Output = Result<T>> + use<T, F, E>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
+        E: FnOnce(Arc<Objects>) -> F,
+    {
+        trace::count(&format!("store {name}"), 1);
+        let Self { faults, node, .. } = self;
+        let is_silent = faults.has(Fault::SilentStore(*node));
+        let fails = faults.any(|fault| {
+            matches!(fault, Fault::FailingStore(at, percent) if at == *node && random::range(0..100) < percent)
+        });
+        let is_executed = !(is_silent || fails) || one_in(2);
+        let way = || random::millis(1..=self.latency_ms) + faults.store_delay(*node) / 2;
+        let (there, back, executing) = (way(), way(), execute(Arc::clone(&self.objects)));
+        let answer = self.runtime.spawn(
+            async move {
+                sleep(there).await;
+                let result = if is_executed { executing.await } else { Err(unavailable()) };
+                sleep(back).await;
+                if fails { Err(unavailable()) } else { result }
+            }
+            .boxed(),
+        );
+        async move {
+            if is_silent {
+                std::future::pending::<()>().await;
+            }
+            answer.await.unwrap()
+        }
+    }
+}
+
+impl fmt::Display for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the simulated store")
+    }
+}
+
+#[async_trait]
+impl ObjectStore for Store {
+    async fn put_opts(
+        &self,
+        path: &Path,
+        payload: PutPayload,
+        options: PutOptions,
+    ) -> Result<PutResult> {
+        let path = path.clone();
+        let put = self.request("put", async move |objects: Arc<Objects>| {
+            let result = objects.memory.put_opts(&path, payload, options).await?;
+            tracing::debug!("the store has {path}");
+            objects.note_write(path);
+            Ok(result)
+        });
+        put.await
+    }
+
+    async fn put_multipart_opts(
+        &self,
+        path: &Path,
+        _: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        panic!("{path} is larger than the load can make an object")
+    }
+
+    async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
+        let path = path.clone();
+        let get = self.request("get", async move |objects: Arc<Objects>| {
+            let mut result = objects.memory.get_opts(&path, options).await?;
+            objects.correct(&mut result.meta);
+            Ok(result)
+        });
+        get.await
+    }
+
+    fn delete_stream(
+        &self,
+        paths: BoxStream<'static, Result<Path>>,
+    ) -> BoxStream<'static, Result<Path>> {
+        let this = self.clone();
+        let delete = move |path: Path| {
+            this.request("delete", async move |objects: Arc<Objects>| {
+                tracing::debug!("the store deletes {path}");
+                objects.memory.delete(&path).await.map(|()| path)
+            })
+        };
+        paths.map_ok(delete).try_buffered(100).boxed()
+    }
+
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        let prefix = prefix.cloned();
+        let list = self.request("list", async move |objects: Arc<Objects>| {
+            let mut all: Vec<_> = objects.memory.list(prefix.as_ref()).try_collect().await?;
+            all.iter_mut().for_each(|meta| objects.correct(meta));
+            Ok(stream::iter(all).map(Ok))
+        });
+        list.try_flatten_stream().boxed()
+    }
+
+    async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
+        let prefix = prefix.cloned();
+        let list = self.request("list", async move |objects: Arc<Objects>| {
+            let mut result = objects.memory.list_with_delimiter(prefix.as_ref()).await?;
+            result.objects.iter_mut().for_each(|meta| objects.correct(meta));
+            Ok(result)
+        });
+        list.await
+    }
+
+    async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+        let (from, to) = (from.clone(), to.clone());
+        let copy = self.request("copy", async move |objects: Arc<Objects>| {
+            objects.memory.copy_opts(&from, &to, options).await?;
+            objects.note_write(to);
+            Ok(())
+        });
+        copy.await
+    }
+}
