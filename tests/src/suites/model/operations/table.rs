@@ -152,11 +152,14 @@ fn expected(topic: &Topic, logs: &[Read]) -> BTreeMap<(usize, i64), String> {
                 && (0..logs.len()).any(|at| at != partition && may_decide(topic, logs, at, key))
         };
         for (offset, record) in log.records.iter().rev() {
-            if !is_upsert(topic)
-                || (later_keys.insert(&record.key)
-                    && record.value.is_some()
-                    && !has_rival(&record.key))
-            {
+            let is_last = later_keys.insert(&record.key);
+            let has_row = if is_upsert(topic) {
+                is_last && record.value.is_some() && !has_rival(&record.key)
+            } else {
+                // The table may have read a compacted log, of which a restore has an earlier state.
+                is_last || !topic.logs[partition].may_be_compacted
+            };
+            if has_row {
                 ids.insert((partition, *offset), record.id.clone());
             }
         }
