@@ -105,8 +105,8 @@ impl Liveness {
     ) -> bool {
         let has_ended = self.has_ended(broker_id, incarnation);
         let silent = |heard: &&mut HeartbeatState| {
-            let is_silent = has_ended || now >= heard.at + 2 * self.interval;
-            heard.incarnation == incarnation && (is_silent || heard.is_disk_stalled)
+            // Also after the report of a stalled disk, which a heartbeat may have overtaken (I13).
+            heard.incarnation == incarnation && (has_ended || now >= heard.at + 2 * self.interval)
         };
         let heard = self.heard.get_mut(&broker_id).filter(silent);
         heard.is_some_and(|heard| !std::mem::replace(&mut heard.is_fencing, true))
@@ -216,15 +216,16 @@ mod tests {
         liveness.report_disk_stall(1, incarnation, ms(1_001));
         let stalled = vec![(1, incarnation, Suspicion::DiskStalled)];
         assert_eq!(liveness.suspects(&all, ms(1_001)).0, stalled);
-        assert!(liveness.begin_fencing(1, incarnation, ms(1_001)));
-        liveness.report_disk_stall(1, incarnation, ms(1_002));
-        assert!(!liveness.begin_fencing(1, incarnation, ms(1_002)), "once is enough");
+        assert!(!liveness.begin_fencing(1, incarnation, ms(1_001)), "its heartbeat is valid");
+        assert!(liveness.begin_fencing(1, incarnation, ms(1_400)));
+        liveness.report_disk_stall(1, incarnation, ms(1_402));
+        assert!(!liveness.begin_fencing(1, incarnation, ms(1_402)), "once is enough");
         liveness.end_fencing(1, incarnation);
-        liveness.heartbeat(1, incarnation, ms(1_003));
-        assert_eq!(liveness.suspects(&all, ms(1_003)).0, vec![]);
+        liveness.heartbeat(1, incarnation, ms(1_403));
+        assert_eq!(liveness.suspects(&all, ms(1_403)).0, vec![]);
         // What a former process said does not count.
-        liveness.report_disk_stall(1, Uuid([9; 16]), ms(1_004));
-        assert_eq!(liveness.suspects(&all, ms(1_004)).0, vec![]);
+        liveness.report_disk_stall(1, Uuid([9; 16]), ms(1_404));
+        assert_eq!(liveness.suspects(&all, ms(1_404)).0, vec![]);
     }
 
     #[test]
@@ -239,7 +240,7 @@ mod tests {
         assert!(liveness.begin_fencing(1, incarnation, ms(1_001)));
         liveness.reset();
         assert_eq!(liveness.suspects(&all, ms(1_002)).0, ended, "the next leader knows it, too");
-        assert_eq!(liveness.suspects(&topology(&[(1, 2)]), ms(1_003)).0, vec![], "a new process");
+        assert_eq!(liveness.suspects(&topology(&[(1, 2)]), ms(1_403)).0, vec![], "a new process");
     }
 
     #[test]
