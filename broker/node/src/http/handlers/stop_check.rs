@@ -1,6 +1,7 @@
 //! Whether a broker can stop without interrupting writes or the metadata.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures::future::OptionFuture;
 use strandline_admin::availability::stop_impact;
@@ -8,7 +9,7 @@ use strandline_admin_api::types::HealthKind;
 use strandline_admin_api::types::{CheckStop, StopCheck};
 use strandline_admin_api::{Code, Result};
 use strandline_health::{Viewer, about_partitions, unregistered};
-use strandline_metadata::{MemberStatus, SlowBroker, Topology};
+use strandline_metadata::{MemberStatus, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_replica::Survey;
 
@@ -17,6 +18,9 @@ use crate::http::session::Session;
 
 /// A voter that lacks more entries would delay the metadata noticeably.
 const VOTER_LAG_MAX: u64 = 1_000;
+
+/// A new leader epoch takes about twenty writes of the slowest voter that is needed.
+const VOTER_WRITE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Result<StopCheck> {
     let metadata = cx.metadata()?;
@@ -53,17 +57,24 @@ pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Resu
         check.unreplicated.extend(describe(cx, &topology, &impact.unreplicated, text));
         let text = "would wait for replicas that do not reach each other";
         check.blockers.extend(describe(cx, &topology, &impact.cut, text));
-        check_votes(node, &members, &connected(&members, &reachable, &cuts), &mut check);
+        let voting = connected(&members, &reachable, &cuts);
+        check_votes(node, &members, &voting, &mut check);
         if metadata.controller_id() == broker {
             check.blockers.extend(unfit_successor(&members, &cuts));
         }
-        if let Some(replication) = replication {
-            replication.prepare_stop_of(broker).await;
+        if let Some(slow) = topology.slow_broker().map(|it| it.id).filter(|id| *id != broker) {
+            if is_too_slow(cx, slow).await? && needs_vote(slow, node, &members, voting) {
+                check.blockers.push(format!(
+                    "the metadata would need broker {slow}, whose disk takes over a second for a \
+                     write: repair or replace that broker first"
+                ));
+            } else if let Some(replication) = replication {
+                replication.prepare_stop_of(broker).await;
+                let text =
+                    format!("broker {slow} has a slow disk, and is catching up for this stop");
+                check.blockers.extend(impact.behind.first().map(|_| text));
+            }
         }
-        let slow = topology.slow_broker().filter(|it| it.id != broker && !impact.behind.is_empty());
-        check.blockers.extend(slow.map(|SlowBroker { id, .. }| {
-            format!("broker {id} was set aside for its slow disk, and is catching up for this stop")
-        }));
         if topology.brokers.get(&broker).is_some_and(|it| it.slot.is_some()) {
             let waiting = unregistered(&topology, &members).map(|member| member.node_id);
             check.blockers.extend(waiting.filter(|id| reachable.contains(id)).map(|id| {
@@ -94,6 +105,19 @@ fn describe(
         is_inspecting: false,
     };
     Some(viewer.show(&finding)?.description())
+}
+
+async fn is_too_slow(cx: &Session, broker: i32) -> Result<bool> {
+    let loads = cx.serving()?.replicas.loads.read().await;
+    Ok(loads.get(&broker).and_then(|load| load.write_time) > Some(VOTER_WRITE_MAX))
+}
+
+/// Whether the voters that are left after `node` has stopped are too few without `slow`.
+fn needs_vote(slow: i32, node: u64, members: &[MemberStatus], mut voting: BTreeSet<u64>) -> bool {
+    let mut without = StopCheck::default();
+    voting.remove(&slow.unsigned_abs().into());
+    check_votes(node, members, &voting, &mut without);
+    !without.blockers.is_empty()
 }
 
 /// Any other voter may succeed the controller, and then fences the brokers that it does not reach.

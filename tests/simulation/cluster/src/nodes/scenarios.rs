@@ -79,6 +79,11 @@ impl Cluster {
         Some(answer.can_stop)
     }
 
+    fn is_recalling(&self) -> bool {
+        let slow = self.newest().unwrap().topology().slow_broker();
+        slow.is_some_and(|slow| slow.needed_until_ms.is_some())
+    }
+
     fn expect_fast_writes(&mut self, time: Duration) {
         let is_slow = |it: &Self| it.product.clients.ledger.lock().longest_wait() > seconds(1);
         if self.run_until(time, is_slow) {
@@ -233,6 +238,11 @@ fn slow_disk() {
     if cluster.controller() == Some(slow) || has_shard {
         fail("the slow broker is the controller, or a coordinator");
     }
+    if cluster.can_stop(one, other) != Some(false) || cluster.is_recalling() {
+        fail("a voter may stop, and leave a very slow one");
+    }
+    cluster.faults().end_after(Duration::ZERO, |_| true);
+    cluster.inject(Fault::SlowDisk(slow, Duration::from_millis(700)), UNTIL_HEALED);
     cluster.poll("it returns for a stop", seconds(30), |cluster| cluster.can_stop(one, other));
     cluster.await_topology("it leaves again", seconds(90), is_left_out);
     cluster.inject(Fault::SlowDisk(slow, seconds(3)), UNTIL_HEALED);
