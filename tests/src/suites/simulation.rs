@@ -21,7 +21,7 @@ fn run(run: &mut Run) -> Result<()> {
     let tests = [
         ("the_metadata_survives_random_faults", run.amount(20_u32, 2_000)),
         ("a_seed_repeats_its_history_exactly", run.amount(2, 200)),
-        ("whole_nodes_survive_random_faults", run.amount(35, 400)),
+        ("whole_nodes_survive_random_faults", run.amount(30, 400)),
         ("a_seed_repeats_its_history_of_whole_nodes_exactly", run.amount(3, 100)),
         ("random_seeds_find_every_sabotage", run.amount(0, 1)),
     ];

@@ -158,6 +158,14 @@ pub(super) fn older_disks(site: &mut Site) -> Result<()> {
     orders.expect(&site.start_restored(None)?, &records)
 }
 
+/// Makes the metadata log longer.
+fn add_entries(node: &Node, count: u32) -> Result<()> {
+    (0..count).try_for_each(|number| {
+        let alter = format!("topic alter orders --set max.message.bytes={}", 100_000 + number);
+        eventually(|| node.client(&alter)?.output()).map(drop)
+    })
+}
+
 /// Two brokers have continued from disk snapshots. The third has seen more elections than they, so
 /// it wins the next one.
 pub(super) fn outvoted_history(site: &mut Site) -> Result<()> {
@@ -178,6 +186,8 @@ pub(super) fn outvoted_history(site: &mut Site) -> Result<()> {
     nodes[..2].iter_mut().try_for_each(Node::revert_disk)?;
     start_all(&mut nodes[..2])?;
     let records = orders.write(&nodes[0], "other")?;
+    // Both histories may begin with the same leader in the same term, and then have the same ids.
+    add_entries(&nodes[0], 30)?;
     nodes[..2].iter_mut().try_for_each(Node::kill)?;
 
     nodes[1..].iter_mut().try_for_each(Node::spawn)?;
@@ -199,12 +209,6 @@ pub(super) fn two_histories(site: &mut Site) -> Result<()> {
     let (mut newer, shared) = (others.pop().context("no broker")?, stored(site)?);
     let lost = format!("{},{}", others[0].id()?, others[1].id()?);
     others.iter_mut().try_for_each(Node::snapshot_disk)?;
-    let add_entries = |node: &Node, count: u32| {
-        (0..count).try_for_each(|number| {
-            let alter = format!("topic alter orders --set max.message.bytes={}", 100_000 + number);
-            eventually(|| node.client(&alter)?.output()).map(drop)
-        })
-    };
     let records = orders.write(&newer, "acknowledged")?;
     add_entries(&newer, 20)?;
     newer.snapshot()?;
