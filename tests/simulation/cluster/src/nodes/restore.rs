@@ -84,6 +84,8 @@ impl Cluster {
             [(_, End::Exited(Ok(())))] => {}
             ended => return fail(format_args!("the restore has failed: {ended:?}")),
         }
+        // The lock holds the real process id, whose length would change the free space.
+        std::fs::remove_file(disk.dir.join("journal/journal.lock")).unwrap();
         // It has written its journal to the directory, as it does in production.
         for file in std::fs::read_dir(disk.dir.join("journal")).unwrap().map(Result::unwrap) {
             let path = std::path::Path::new(JOURNAL_DIR).join(file.file_name());
