@@ -113,6 +113,9 @@ pub struct JournalOptions {
     pub file_size_min_bytes: u64,
     /// Size of the very first file, so that a first start is quick.
     pub first_file_size_bytes: u64,
+    /// A file is sealed before it is full once it has this many runs, because nothing is written
+    /// while its footer is encoded.
+    pub file_runs_max: usize,
     /// Zero-filled files that wait for use take at most this much.
     pub prealloc_bytes: u64,
     /// Groups that stay in memory for readers. The file that is being written is always in
@@ -169,6 +172,7 @@ impl JournalOptions {
             file_size_bytes: 0,
             file_size_min_bytes: 4 << 20,
             first_file_size_bytes: 16 << 20,
+            file_runs_max: 256 << 10,
             prealloc_bytes: 256 << 20,
             tail_cache_bytes: 128 << 20,
             footer_cache_bytes: 16 << 20,

@@ -7,55 +7,47 @@ use std::sync::{Arc, Weak};
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 
-use super::platform::prefer_huge_pages;
-
 /// The block that direct I/O and torn writes are counted in, in bytes. A device with a larger
 /// block makes the journal use that one; buffers stay aligned to it up to [`ALIGNMENT`].
 pub const BLOCK: usize = 4096;
 
-/// Alignment of every buffer's first byte, in bytes.
-const ALIGNMENT: usize = 16 * 1024;
+/// Alignment of the first byte of an allocation, in bytes.
+pub(super) const ALIGNMENT: usize = 16 * 1024;
 
 /// What is no longer than this is copied when it is shared, in bytes: the buffer around it would
 /// take several times as much for as long as a slice lives.
-const COPIED_MAX: usize = 32 * 1024;
+pub(super) const COPIED_MAX: usize = 32 * 1024;
 
-/// New buffers are cut from pieces of this size, in bytes: several huge pages, which the kernel clears in a fifth of
-/// the time that as many small ones take.
-pub(crate) const SLAB_BYTES: usize = 16 << 20;
-
-/// A buffer whose first byte is aligned for direct I/O.
+/// A buffer whose first byte is aligned for direct I/O. It never grows, because it would move.
 #[derive(Debug)]
 pub struct AlignedBuffer {
-    /// All of it is initialized.
     memory: BytesMut,
-    len: usize,
+    /// The memory that it keeps from other use, in bytes.
+    kept: usize,
     pool: Weak<BufferPool>,
 }
 
 impl AlignedBuffer {
-    /// A zeroed buffer of `capacity` bytes that belongs to no pool; its length is 0.
+    /// An empty buffer for `capacity` bytes that belongs to no pool.
     #[must_use]
     pub fn new(capacity: usize) -> Self {
-        Self { memory: aligned(capacity), len: 0, pool: Weak::new() }
+        Self::with_memory(allocate(capacity), capacity)
     }
 
-    /// How many bytes fit.
-    #[must_use]
-    pub fn capacity(&self) -> usize {
-        self.memory.len()
+    pub(super) fn with_memory(memory: BytesMut, kept: usize) -> Self {
+        Self { memory, kept, pool: Weak::new() }
     }
 
     /// Bytes in use.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.len
+        self.memory.len()
     }
 
     /// Whether nothing is in use.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.len == 0
+        self.memory.is_empty()
     }
 
     /// Appends a slice.
@@ -64,42 +56,42 @@ impl AlignedBuffer {
     ///
     /// If it does not fit: callers size the buffer first.
     pub fn extend(&mut self, bytes: &[u8]) {
-        self.memory[self.len..self.len + bytes.len()].copy_from_slice(bytes);
-        self.len += bytes.len();
+        self.assert_fits(self.len() + bytes.len());
+        self.memory.extend_from_slice(bytes);
     }
 
     /// Appends zeros up to a length of `len`.
+    ///
+    /// # Panics
+    ///
+    /// If they do not fit.
     pub fn pad_to(&mut self, len: usize) {
-        if len > self.len {
-            self.memory[self.len..len].fill(0);
-            self.len = len;
-        }
+        self.assert_fits(len);
+        self.memory.resize(len.max(self.len()), 0);
     }
 
-    /// Sets the length without touching the bytes, which may be old ones.
-    pub(crate) fn set_len(&mut self, len: usize) {
-        assert!(len <= self.capacity(), "an aligned buffer cannot grow");
-        self.len = len;
+    fn assert_fits(&self, len: usize) {
+        assert!(len <= self.memory.capacity(), "an aligned buffer cannot grow");
     }
 
     /// The bytes in use, to change them.
     #[must_use]
     pub fn as_mut_slice(&mut self) -> &mut [u8] {
-        &mut self.memory[..self.len]
+        &mut self.memory
     }
 
-    /// Shares the bytes in use, and says how much memory that keeps. The pool gets the buffer back
-    /// when the last slice is dropped, or at once if there is so little in it that it is copied.
+    /// Shares the bytes in use, and says how much memory that keeps. The buffer is released when the
+    /// last slice is dropped, or at once if there is so little in it that it is copied.
     #[must_use]
     pub fn freeze(self) -> (Bytes, usize) {
-        let len = self.len;
+        let len = self.len();
         self.freeze_for_write(len).1
     }
 
     /// All bytes for a direct write, and the first `len` of them as [`freeze`](Self::freeze) shares
     /// them.
     pub(crate) fn freeze_for_write(self, len: usize) -> (Bytes, (Bytes, usize)) {
-        let kept = self.memory.len();
+        let kept = self.kept;
         let all = Bytes::from_owner(self);
         let shared = match len {
             ..=COPIED_MAX => (Bytes::copy_from_slice(&all[..len]), len),
@@ -111,7 +103,7 @@ impl AlignedBuffer {
 
 impl AsRef<[u8]> for AlignedBuffer {
     fn as_ref(&self) -> &[u8] {
-        &self.memory[..self.len]
+        &self.memory
     }
 }
 
@@ -123,7 +115,8 @@ impl Drop for AlignedBuffer {
     }
 }
 
-/// Idle buffers by capacity, so that a group does not fault in new pages.
+/// Idle buffers by capacity, for reads and for the groups that are not cut from
+/// [slabs](super::Slabs). Each is an allocation of its own, so it keeps nothing else alive.
 #[derive(Debug)]
 pub(crate) struct BufferPool {
     idle_bytes_max: usize,
@@ -134,10 +127,6 @@ pub(crate) struct BufferPool {
 struct Idle {
     buffers: BTreeMap<usize, Vec<BytesMut>>,
     bytes: usize,
-    /// What new buffers are cut from.
-    slab: BytesMut,
-    /// The next slab, whose pages were cleared ahead of need.
-    ready: Option<BytesMut>,
 }
 
 impl Idle {
@@ -151,17 +140,6 @@ impl Idle {
         self.bytes -= capacity;
         Some(buffer)
     }
-
-    /// A new buffer.
-    fn cut(&mut self, capacity: usize) -> BytesMut {
-        if capacity > SLAB_BYTES / 2 {
-            return aligned(capacity);
-        }
-        if self.slab.len() < capacity {
-            self.slab = self.ready.take().unwrap_or_else(new_slab);
-        }
-        self.slab.split_to(capacity)
-    }
 }
 
 impl BufferPool {
@@ -170,28 +148,29 @@ impl BufferPool {
         Arc::new(Self { idle_bytes_max, idle: Mutex::new(Idle::default()) })
     }
 
-    /// An empty buffer for at least `capacity` bytes. Its bytes may be old ones.
+    /// An empty buffer for at least `capacity` bytes.
     pub(crate) fn take(self: &Arc<Self>, capacity: usize) -> AlignedBuffer {
-        let capacity = size_class(capacity);
-        let mut idle = self.idle.lock();
-        let found = idle.take(capacity..=capacity + capacity / 4);
-        let memory = found.unwrap_or_else(|| idle.cut(capacity));
-        AlignedBuffer { memory, len: 0, pool: Arc::downgrade(self) }
+        let mut buffer = self.reuse(capacity);
+        buffer.memory.clear();
+        buffer
     }
 
-    /// Clears the pages of the next slab, unless one is ready: small groups are copied to the heap,
-    /// and never take it.
-    pub(crate) fn prepare_slab(&self) {
-        if self.idle.lock().ready.is_some() {
-            return;
-        }
-        let mut slab = new_slab();
-        slab.iter_mut().step_by(BLOCK).for_each(|byte| *byte = 1);
-        self.idle.lock().ready = Some(slab);
+    /// A buffer of `len` bytes that the caller overwrites. They may be old ones.
+    pub(crate) fn take_filled(self: &Arc<Self>, len: usize) -> AlignedBuffer {
+        let mut buffer = self.reuse(len);
+        buffer.memory.resize(len, 0);
+        buffer
+    }
+
+    fn reuse(self: &Arc<Self>, capacity: usize) -> AlignedBuffer {
+        let capacity = size_class(capacity);
+        let found = self.idle.lock().take(capacity..=capacity + capacity / 4);
+        let memory = found.unwrap_or_else(|| allocate(capacity));
+        AlignedBuffer { kept: memory.capacity(), memory, pool: Arc::downgrade(self) }
     }
 
     fn give_back(&self, memory: BytesMut) {
-        let capacity = memory.len();
+        let capacity = memory.capacity();
         let mut idle = self.idle.lock();
         // Buffers of sizes that are no longer used make room.
         while idle.bytes + capacity > self.idle_bytes_max {
@@ -211,19 +190,15 @@ fn size_class(capacity: usize) -> usize {
     capacity.max(1).next_multiple_of(step)
 }
 
-fn new_slab() -> BytesMut {
-    let mut slab = aligned(SLAB_BYTES);
-    prefer_huge_pages(&mut slab);
-    slab
+fn allocate(capacity: usize) -> BytesMut {
+    align(BytesMut::with_capacity(capacity + ALIGNMENT), capacity)
 }
 
-/// Zeros from an aligned address on.
-fn aligned(capacity: usize) -> BytesMut {
-    let mut memory = BytesMut::zeroed(capacity + ALIGNMENT);
-    let start = memory.as_ptr().align_offset(ALIGNMENT);
-    let mut memory = memory.split_off(start);
-    memory.truncate(capacity);
-    memory
+/// The `capacity` bytes of `memory` that begin at an aligned address.
+pub(super) fn align(mut memory: BytesMut, capacity: usize) -> BytesMut {
+    let mut aligned = memory.split_off(memory.as_ptr().align_offset(ALIGNMENT));
+    drop(aligned.split_off(capacity));
+    aligned
 }
 
 #[cfg(test)]
@@ -234,7 +209,6 @@ mod tests {
     fn a_dropped_slice_returns_the_buffer_to_its_pool() {
         let pool = BufferPool::new(1 << 20);
         let mut buffer = pool.take(50_000);
-        assert_eq!(buffer.capacity(), 65_536);
         buffer.extend(&[7; 50_000]);
         let (shared, kept) = buffer.freeze();
         assert_eq!(kept, 65_536);
@@ -257,19 +231,5 @@ mod tests {
         drop(written);
         assert_eq!((&shared[..], kept), (&b"strandline"[..], 10));
         assert_eq!(pool.idle.lock().bytes, ALIGNMENT);
-    }
-
-    #[test]
-    fn a_slab_is_prepared_only_when_the_one_before_was_taken() {
-        let pool = BufferPool::new(1 << 20);
-        let ready = || pool.idle.lock().ready.as_ref().map(|slab| slab.as_ptr());
-        pool.prepare_slab();
-        let first = ready();
-        pool.prepare_slab();
-        assert!(first.is_some() && ready() == first);
-        let _buffer = pool.take(50_000);
-        assert!(pool.idle.lock().ready.is_none());
-        pool.prepare_slab();
-        assert!(pool.idle.lock().ready.is_some());
     }
 }

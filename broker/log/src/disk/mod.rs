@@ -15,6 +15,7 @@ mod aligned;
 mod os;
 pub(crate) mod platform;
 pub mod sim;
+mod slabs;
 mod zero_filled;
 
 use std::fmt::Debug;
@@ -22,9 +23,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+pub(crate) use self::aligned::BufferPool;
 pub use self::aligned::{AlignedBuffer, BLOCK};
-pub(crate) use self::aligned::{BufferPool, SLAB_BYTES};
 pub use self::os::OsDisk;
+pub(crate) use self::slabs::{SLAB_BYTES, Slabs};
 pub(crate) use self::zero_filled::ZeroFilled;
 
 /// How a file is opened for writing.

@@ -70,6 +70,7 @@ pub(crate) struct FileBuilder {
     pub(crate) partitions: BTreeMap<TopicPartition, FilePartition>,
     /// Files that entries of this one recycled.
     pub(crate) recycled: Vec<u64>,
+    pub(crate) run_count: usize,
     estimate: usize,
 }
 
@@ -94,6 +95,7 @@ impl FileBuilder {
             previous_crc: 0,
             partitions: BTreeMap::new(),
             recycled: Vec::new(),
+            run_count: 0,
             estimate: cost::BASE,
         }
     }
@@ -113,6 +115,7 @@ impl FileBuilder {
     }
 
     pub(crate) fn add_run(&mut self, topic_partition: TopicPartition, run: Option<Run>) {
+        self.run_count += 1;
         self.estimate += cost::RUN;
         let partition = self.touch(topic_partition);
         partition.runs.extend(run);

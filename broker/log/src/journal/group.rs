@@ -8,7 +8,7 @@ use crate::disk::AlignedBuffer;
 use crate::format::entry::{EntryHeader, EntryKind};
 use crate::format::group::{GROUP_HEADER_LEN, GroupHeader};
 use crate::format::run::Run;
-use crate::format::{crc32c, round_up};
+use crate::format::{Stream, crc32c, round_up};
 use crate::store::Store;
 
 /// A group that is being filled. The builder of its file learns of runs and entries that are recycled;
@@ -40,8 +40,11 @@ impl<'a> GroupEncoder<'a> {
         sequence: u64,
         capacity: usize,
     ) -> Self {
-        let capacity = round_up(capacity as u64, store.block);
-        let mut buffer = store.pool.take(usize::try_from(capacity).unwrap_or(usize::MAX));
+        let capacity =
+            usize::try_from(round_up(capacity as u64, store.block)).unwrap_or(usize::MAX);
+        // Only the groups of the hot stream go into the tail cache.
+        let cached = (builder.stream == Stream::Hot).then(|| store.tail.slabs.take(capacity));
+        let mut buffer = cached.flatten().unwrap_or_else(|| store.pool.take(capacity));
         buffer.extend(&[0; GROUP_HEADER_LEN]);
         Self { builder, sequence, buffer, entries: 0 }
     }

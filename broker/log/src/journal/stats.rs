@@ -36,6 +36,8 @@ pub struct JournalStats {
     pub disk_reads: u64,
     /// Memory of the tail cache.
     pub tail_bytes: usize,
+    /// All slabs that were ever allocated for it.
+    pub slab_bytes_allocated: u64,
     /// Memory of the footer cache.
     pub footer_bytes: usize,
     /// The memory of the producers that the logs remember, estimated from their number.
@@ -82,6 +84,7 @@ impl JournalStats {
             tail_hits: get(&counters.tail_hits),
             disk_reads: get(&counters.disk_reads),
             tail_bytes: store.tail.bytes(),
+            slab_bytes_allocated: store.tail.slabs.allocated_bytes(),
             footer_bytes: store.footers.bytes(),
             producer_bytes: core.producers.bytes(),
             producers_refused: get(&core.producers.refused),

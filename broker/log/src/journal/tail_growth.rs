@@ -14,7 +14,7 @@ pub(super) fn run(core: &Arc<JournalCore>) {
     while !is_over() {
         store.tail.full.wait_until(|| store.tail.grows_by(SLAB_BYTES) || is_over());
         if !is_over() {
-            store.pool.prepare_slab();
+            store.tail.slabs.prepare();
             store.tail.grow(SLAB_BYTES);
         }
     }

@@ -188,7 +188,17 @@ impl Writer {
         Ok(Progress::Made)
     }
 
+    /// Whether the open file has enough runs to be sealed early. Its rest is unusable until
+    /// housekeeping has copied it, so a disk that is almost full accepts the longer pause.
+    fn has_enough_runs(&self, core: &JournalCore) -> bool {
+        let runs = self.open.as_ref().map_or(0, |open| open.builder.run_count);
+        runs >= core.store.options.file_runs_max && core.store.space.account().can_spare_file()
+    }
+
     fn write_group(&mut self, core: &JournalCore) -> Result<Progress, LogError> {
+        if self.has_enough_runs(core) && self.roll(core)? {
+            return Ok(Progress::Made);
+        }
         if self.submitted.is_empty() {
             let progress = self.submit_or_roll(core)?;
             if progress != Progress::Made {

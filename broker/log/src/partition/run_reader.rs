@@ -61,8 +61,7 @@ impl RunReader<'_> {
         }
         let handle = file.reader(&*self.store.disk);
         let handle = handle.map_err(|error| failed(at_start(error)))?;
-        let mut buffer = self.store.pool.take(len);
-        buffer.set_len(len);
+        let mut buffer = self.store.pool.take_filled(len);
         read_exact_at(&*handle, buffer.as_mut_slice(), start).map_err(failed)?;
         Ok(buffer.freeze().0)
     }

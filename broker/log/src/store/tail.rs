@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use crate::disk::SLAB_BYTES;
+use crate::disk::{SLAB_BYTES, Slabs};
 use crate::signal::Signal;
 
 #[derive(Debug)]
@@ -56,6 +56,7 @@ impl Ring {
 #[derive(Debug)]
 pub(crate) struct TailCache {
     ring: RwLock<Ring>,
+    pub(crate) slabs: Slabs,
     /// It is full, and may be larger.
     pub(crate) full: Signal,
 }
@@ -64,7 +65,7 @@ impl TailCache {
     pub(crate) fn new(limit: usize, file_size: u64) -> Self {
         let file_size = usize::try_from(file_size).unwrap_or(usize::MAX);
         let ring = Ring { budget: limit.min(file_size), limit, ..Ring::default() };
-        Self { ring: RwLock::new(ring), full: Signal::default() }
+        Self { ring: RwLock::new(ring), slabs: Slabs::default(), full: Signal::default() }
     }
 
     /// Changes the limit of the budget, and frees what exceeds it.
@@ -73,6 +74,8 @@ impl TailCache {
         ring.limit = limit;
         ring.budget = ring.budget.min(limit);
         ring.trim();
+        drop(ring);
+        self.slabs.release_unused();
     }
 
     /// Whether it is full, and `bytes` of memory may be added.
@@ -110,6 +113,8 @@ impl TailCache {
         ring.bytes -= dropped.iter().map(|group| group.kept).sum::<usize>();
         // The writer does not wait while the memory is freed.
         drop(ring);
+        drop(dropped);
+        self.slabs.release_unused();
     }
 
     /// `len` bytes at a position of a file, if they are here.

@@ -9,8 +9,12 @@ use crate::{AppendOrigin, Journal, JournalOptions, LocalRead, PartitionLog, Part
 
 /// A batch of one record; its content does not matter.
 fn batch() -> bytes::Bytes {
-    let mut b = vec![0; 80];
-    b[8..12].copy_from_slice(&68_i32.to_be_bytes());
+    sized_batch(80)
+}
+
+fn sized_batch(len: u16) -> bytes::Bytes {
+    let mut b = vec![0; len.into()];
+    b[8..12].copy_from_slice(&(i32::from(len) - 12).to_be_bytes());
     b[16] = 2;
     b[43..57].fill(0xFF);
     b[57..61].copy_from_slice(&1_i32.to_be_bytes());
@@ -29,6 +33,10 @@ pub(crate) fn create(journal: &Journal) -> Arc<PartitionLog> {
 
 /// A journal of small files without threads.
 pub(crate) fn open(disk: &SimDisk) -> Arc<Journal> {
+    open_with(disk, |_| ())
+}
+
+fn open_with(disk: &SimDisk, change: impl FnOnce(&mut JournalOptions)) -> Arc<Journal> {
     let mut options = JournalOptions::new("/journal");
     options.file_size_bytes = 64 << 10;
     options.first_file_size_bytes = 64 << 10;
@@ -36,6 +44,7 @@ pub(crate) fn open(disk: &SimDisk) -> Arc<Journal> {
     options.prealloc_bytes = 0;
     options.metadata_reserve_bytes = 0;
     options.threads = false;
+    change(&mut options);
     let clock = Arc::new(ManualClock::new(1));
     Journal::open(Arc::new(disk.clone()), clock, options).unwrap().0
 }
@@ -106,4 +115,45 @@ fn followers_read_a_group_that_waits_for_the_disk_and_consumers_do_not() {
     log.truncate(1, 2).unwrap();
     assert_eq!(log.encoded_end_offset(), 1);
     assert_eq!(offsets(log.read_for_follower(1, 1 << 20)), [0; 0]);
+}
+
+#[test]
+fn a_file_is_sealed_early_when_it_has_many_runs_unless_space_is_short() {
+    let most_runs = |capacity| {
+        let disk = SimDisk::new(1, capacity);
+        let journal = open_with(&disk, |options| options.file_runs_max = 4);
+        let log = create(&journal);
+        let mut most = 0;
+        for _ in 0..30 {
+            log.append(batch(), 1, AppendOrigin::Client, None).unwrap();
+            while journal.step() {}
+            most =
+                most.max(journal.manual().writer.lock().open.as_ref().unwrap().builder.run_count);
+        }
+        disk.crash();
+        assert_eq!(open(&disk).log(&TP).unwrap().log_end_offset(), 30);
+        most
+    };
+    assert_eq!(most_runs(4 << 20), 4);
+    assert!(most_runs(768 << 10) > 4);
+}
+
+#[test]
+fn a_steady_load_allocates_no_memory_once_the_tail_cache_is_full() {
+    const CACHE: usize = 32 << 20;
+    let journal = open_with(&SimDisk::new(1, 1 << 30), |options| {
+        (options.file_size_bytes, options.first_file_size_bytes) = (CACHE as u64, CACHE as u64);
+        (options.group_bytes, options.tail_cache_bytes) = (1 << 20, CACHE);
+    });
+    let (log, batch) = (create(&journal), sized_batch(60_000));
+    for group in 0..800 {
+        for _ in 0..=group * 7 % 12 {
+            log.append(batch.clone(), 1, AppendOrigin::Client, None).unwrap();
+        }
+        while journal.step() {}
+        journal.limit_tail_cache(CACHE);
+    }
+    let stats = journal.stats();
+    assert!(stats.bytes_written > 8 * CACHE as u64 && stats.tail_bytes > CACHE * 9 / 10);
+    assert!(stats.slab_bytes_allocated <= 2 * CACHE as u64, "{stats:?}");
 }
