@@ -46,7 +46,7 @@ impl Blocking {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        self.run_in(self.turn().await, work).await
+        self.thread(self.turn().await).await?.run(work).await
     }
 
     /// As [`Self::run`], for work on `bytes` that only computes. Short work stays on the caller's
@@ -57,21 +57,34 @@ impl Blocking {
         F: FnOnce() -> T + Send + 'static,
     {
         let turn = self.turn().await;
-        if bytes <= INLINE_BYTES_MAX { Some(work()) } else { self.run_in(turn, work).await }
+        if bytes <= INLINE_BYTES_MAX {
+            Some(work())
+        } else {
+            self.thread(turn).await?.run(work).await
+        }
     }
 
-    pub(super) async fn run_in<T, F>(
-        &self,
-        turn: Option<OwnedSemaphorePermit>,
-        work: F,
-    ) -> Option<T>
+    /// Waits for one of all threads.
+    pub(super) async fn thread(&self, turn: Option<OwnedSemaphorePermit>) -> Option<Thread> {
+        let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
+        Some(Thread { _permit: permit, _turn: turn })
+    }
+}
+
+/// The right to run one piece of work.
+pub(super) struct Thread {
+    _permit: OwnedSemaphorePermit,
+    _turn: Option<OwnedSemaphorePermit>,
+}
+
+impl Thread {
+    pub(super) async fn run<T, F>(self, work: F) -> Option<T>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
         let running = spawn_blocking(move || {
-            let _held = (permit, turn);
+            let _held = self;
             work()
         });
         running.await.ok()

@@ -38,8 +38,7 @@ impl Decompression {
         usize::try_from(eighth).unwrap_or(usize::MAX)
     }
 
-    /// Runs `work`, which decompresses one batch into [`Self::batch_max`] bytes at a time. `None` if it
-    /// panicked, or the process stops.
+    /// [`Self::run_with`] the most memory that a batch can get.
     ///
     /// # Errors
     /// No memory was free in time.
@@ -48,11 +47,27 @@ impl Decompression {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        let turn = self.threads.turn().await;
+        self.run_with(usize::MAX, work).await
+    }
+
+    /// Runs `work`, which needs `bytes` of memory, or else decompresses one batch into
+    /// [`Self::batch_max`] bytes at a time. `None` if it panicked, or the process stops.
+    ///
+    /// # Errors
+    /// No memory was free in time.
+    pub async fn run_with<T, F>(&self, bytes: usize, work: F) -> Result<Option<T>, MemoryError>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        // The thread comes first, so that the work in its queue holds no memory.
+        let Some(thread) = self.threads.thread(self.threads.turn().await).await else {
+            return Ok(None);
+        };
         // Twice: the codec's window or block plus a record that it cut, or records in one codec plus those
         // in another.
-        let memory = self.pool.reserve(2 * self.batch_max(), MEMORY_TIMEOUT).await?;
-        let running = self.threads.run_in(turn, move || {
+        let memory = self.pool.reserve(bytes.min(2 * self.batch_max()), MEMORY_TIMEOUT).await?;
+        let running = thread.run(move || {
             let _memory = memory;
             work()
         });

@@ -42,6 +42,9 @@ const ATTRIBUTES_AT: usize = 21;
 const EXPANSION_MAX: usize = 64;
 const RECORDS_BYTES_MAX: usize = 256 << 20;
 
+/// The most memory of an encoder.
+const ENCODER_BYTES: usize = 4 << 20;
+
 /// The most bytes that the records of a batch of `bytes` may take. It is the same on every machine: what one broker accepts,
 /// all can compact.
 fn records_max(bytes: usize) -> usize {
@@ -104,16 +107,20 @@ impl From<BatchError> for Rejected {
     }
 }
 
-/// Whether [`validate`] decompresses the first batch of `records`, so that the caller reserves memory for
-/// it.
-pub fn decompresses(records: &Records, config: &TopicConfig) -> bool {
-    let Some(Ok(header)) = records.slices().first().map(|b| BatchHeader::parse(b)) else {
-        return false;
-    };
-    match header.attributes.codec() {
-        Ok(Codec::None) | Err(_) => false,
-        Ok(codec) => must_decompress(&header, codec, config),
+/// The memory that [`validate`] takes to decompress the first batch of `records`, which the caller
+/// reserves. `None` if it does not decompress it.
+pub fn decompression_bytes(records: &Records, config: &TopicConfig) -> Option<usize> {
+    let batch = records.slices().first()?;
+    let header = BatchHeader::parse(batch).ok()?;
+    let codec = header.attributes.codec().ok().filter(|codec| *codec != Codec::None)?;
+    if !must_decompress(&header, codec, config) {
+        return None;
     }
+    // The result of another codec grows in a vector, and is copied once.
+    let is_recoded = target(config.compression_type, codec) != codec;
+    let result = if is_recoded { 3 * config.max_message_bytes + ENCODER_BYTES } else { 0 };
+    let data = if records.len() == batch.len() { batch.get(HEADER_LEN..) } else { None };
+    Some(data.map_or(usize::MAX, |data| codec.reader_bytes(data)).saturating_add(result))
 }
 
 /// Whether compressed records are checked: only if every record needs a key, the size of records is

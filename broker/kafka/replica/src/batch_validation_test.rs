@@ -10,7 +10,7 @@ use strandline_protocol::record_batch::{
 };
 use strandline_settings::{CompressionType, Profile, Settings, TimestampType, TopicConfig};
 
-use super::batch_validation::{Rejected, Rules, Validated, decompresses, validate};
+use super::batch_validation::{Rejected, Rules, Validated, decompression_bytes, validate};
 
 const NOW: i64 = 1_700_000_000_000;
 
@@ -144,7 +144,9 @@ fn compacted_topics_need_keys_in_compressed_batches_too() {
             builder.append(NOW, key, None, &[]).unwrap();
         }
         let sent = builder.build().unwrap();
-        assert_eq!(decompresses(&Records::from(sent.clone()), &compacted), codec != Codec::None);
+        let needed = decompression_bytes(&Records::from(sent.clone()), &compacted);
+        assert_eq!(needed.is_some(), codec != Codec::None);
+        assert!(needed < Some(4 << 20), "{codec} takes {needed:?}");
         let refused = check(sent.clone(), &compacted).unwrap_err();
         assert_eq!(refused.code, ErrorCode::InvalidRecord);
         let indexes: Vec<i32> = refused.records.iter().map(|(index, _)| *index).collect();
@@ -164,8 +166,8 @@ fn the_size_of_records_in_compressed_batches_can_be_limited() {
     let sent = batch(Codec::Zstd, 3);
     let records = RecordBatch::parse(&sent).unwrap().records(1 << 20).unwrap();
     let size = records.iter().next().unwrap().unwrap().size;
-    assert!(!decompresses(&Records::from(sent.clone()), &config()));
-    assert!(decompresses(&Records::from(sent.clone()), &limited(size)));
+    assert!(decompression_bytes(&Records::from(sent.clone()), &config()).is_none());
+    assert!(decompression_bytes(&Records::from(sent.clone()), &limited(size)).is_some());
     check(sent.clone(), &limited(size)).unwrap();
     let refused = check(sent, &limited(size - 1)).unwrap_err();
     assert_eq!(refused.code, ErrorCode::InvalidRecord);

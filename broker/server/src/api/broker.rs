@@ -248,7 +248,7 @@ impl Broker {
         self.tenancy.shares(context.account.as_deref())
     }
 
-    /// Runs [`strandline_resources::Decompression::run`] in the client's share, and counts the time
+    /// Runs [`strandline_resources::Decompression::run_with`] in the client's share, and counts the time
     /// towards its tenant's request rate.
     ///
     /// # Errors
@@ -256,6 +256,7 @@ impl Broker {
     pub async fn decompress<T: Send + 'static>(
         &self,
         context: &RequestContext,
+        bytes: usize,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<Option<T>, MemoryError> {
         let clock = Arc::clone(&self.clock);
@@ -263,7 +264,9 @@ impl Broker {
             let began = clock.monotonic();
             (work(), clock.monotonic().saturating_sub(began))
         };
-        let Some((done, took)) = self.shares_of(context).decompression.run(timed).await? else {
+        let Some((done, took)) =
+            self.shares_of(context).decompression.run_with(bytes, timed).await?
+        else {
             return Ok(None);
         };
         context.charge(Work::Decompression(took));

@@ -28,7 +28,7 @@ use strandline_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
 use strandline_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
-use strandline_protocol::record_batch::RecordBatch;
+use strandline_protocol::record_batch::{HEADER_LEN, RecordBatch};
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::tier::lacks_store;
 use strandline_replica::{Isolation, Partition};
@@ -454,11 +454,13 @@ impl Asked<'_> {
         while let Some(batch) = self.batch_from(place, partition, timestamp, from).await? {
             left -= 1;
             let header = *batch.header();
-            let compressed = !matches!(header.attributes.codec(), Ok(Codec::None));
+            let codec = header.attributes.codec().ok();
             let max = self.broker.shares_of(self.context).decompression.batch_max();
+            let records = &batch.bytes()[HEADER_LEN..];
+            let bytes = codec.map_or(usize::MAX, |codec| codec.reader_bytes(records));
             let search = move || batch.first_since(timestamp, from, max);
-            let found = if compressed {
-                let found = self.broker.decompress(self.context, search).await;
+            let found = if codec != Some(Codec::None) {
+                let found = self.broker.decompress(self.context, bytes, search).await;
                 let found = found.map_err(|_| ErrorCode::RequestTimedOut)?;
                 found.ok_or(ErrorCode::KafkaStorageError)?
             } else {

@@ -245,14 +245,14 @@ impl<'a> Append<'a> {
         let produce_version = self.context.api_version;
         let (now_ms, cluster_ms) =
             (self.broker.clock.unix_millis(), self.broker.metadata.cluster_now_ms());
-        let decompresses =
-            records.as_ref().is_some_and(|batch| batch_validation::decompresses(batch, &config));
+        let needed = |batch| batch_validation::decompression_bytes(batch, &config);
+        let decompression_bytes = records.as_ref().and_then(needed);
         let validate = move || {
             let rules = Rules { config: &config, produce_version, now_ms, cluster_ms };
             batch_validation::validate(records.as_ref(), rules)
         };
-        let valid = if decompresses {
-            let validated = Box::pin(self.broker.decompress(self.context, validate)).await;
+        let valid = if let Some(bytes) = decompression_bytes {
+            let validated = Box::pin(self.broker.decompress(self.context, bytes, validate)).await;
             let validated = validated
                 .map_err(|error| Rejected::new(ErrorCode::KafkaStorageError, error.to_string()))?;
             validated.unwrap_or_else(|| Err(Rejected::new(ErrorCode::UnknownServerError, "")))?

@@ -11,6 +11,7 @@
 //! | 4 | zstd | zstd frame |
 
 mod compressor;
+pub(crate) mod lz4;
 mod pieces;
 mod snappy;
 pub(crate) mod zstandard;
@@ -25,6 +26,9 @@ const EXPANSION_GUESS: usize = 3;
 
 /// The most bytes that are compressed with zstd in one call, which needs room for all of the result.
 const ONE_CALL_BYTES_MAX: usize = 4 << 20;
+
+/// The memory of a decoder apart from its window or its blocks, and of the pieces that it fills.
+const READER_BYTES: usize = 1 << 20;
 
 /// How the records of a batch are compressed; the number is that of the batch attributes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -100,6 +104,19 @@ impl Codec {
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|codec| codec.name() == name)
+    }
+
+    /// The most memory that reading `data` piece by piece takes, according to its headers.
+    #[must_use]
+    pub fn reader_bytes(self, data: &[u8]) -> usize {
+        let window = match self {
+            Self::None | Self::Gzip => 0,
+            Self::Snappy => data.len().saturating_mul(snappy::EXPANSION_MAX),
+            // The decoder has two blocks of output and one of input.
+            Self::Lz4 => 3 * lz4::Frame::parse(data).map_or(8 << 20, |frame| frame.block_bytes),
+            Self::Zstd => zstandard::window_bytes(data),
+        };
+        window.saturating_add(READER_BYTES)
     }
 
     fn corrupt(self, reason: impl ToString) -> CompressionError {

@@ -23,7 +23,7 @@ const VERSION: [u8; 4] = 1i32.to_be_bytes();
 const BLOCK_LEN: usize = 32 * 1024;
 
 /// A snappy copy of 64 bytes takes at least three; no input expands by more.
-const EXPANSION_MAX: usize = 32;
+pub(super) const EXPANSION_MAX: usize = 32;
 
 /// Writes blocks.
 pub(super) struct Encoder {

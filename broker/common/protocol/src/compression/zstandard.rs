@@ -7,7 +7,9 @@ use std::sync::MutexGuard;
 
 use zstd::stream::read::Decoder;
 use zstd::zstd_safe::zstd_sys::ZSTD_ErrorCode;
-use zstd::zstd_safe::{CCtx, DCtx, get_error_name, get_frame_content_size};
+use zstd::zstd_safe::{
+    CCtx, DCtx, find_frame_compressed_size, get_error_name, get_frame_content_size,
+};
 
 use super::pieces::{WINDOW_BYTES, hold_large_window};
 use super::{Codec, CompressionError, EXPANSION_GUESS};
@@ -63,6 +65,25 @@ fn error(code: usize, limit: usize) -> CompressionError {
         TOO_SMALL => CompressionError::TooLarge { limit },
         _ => Codec::Zstd.corrupt(get_error_name(code)),
     }
+}
+
+/// The window that the decoder needs for `data`. It is the largest one unless that is a single frame.
+pub(super) fn window_bytes(data: &[u8]) -> usize {
+    // RFC 8878, section 3.1.1.1.
+    const SINGLE_SEGMENT: u8 = 1 << 5;
+    let is_one_frame = find_frame_compressed_size(data) == Ok(data.len());
+    let window = match *data {
+        [0x28, 0xB5, 0x2F, 0xFD, flags, descriptor, ..] if is_one_frame => {
+            let base = 1_u64 << (10 + (descriptor >> 3));
+            match flags & SINGLE_SEGMENT {
+                0 => Some(base + base / 8 * u64::from(descriptor & 7)),
+                _ => get_frame_content_size(data).ok().flatten(),
+            }
+        }
+        _ => None,
+    };
+    let window = window.and_then(|bytes| usize::try_from(bytes).ok());
+    window.unwrap_or(usize::MAX).min(1 << WINDOW_LOG_MAX)
 }
 
 /// Reads what frames hold.

@@ -70,16 +70,13 @@ impl RecordBatch {
             Codec::None => (None, Cow::Borrowed(data)),
             codec => (Some(Pieces::new(codec, data, max_bytes)?), Cow::Owned(Vec::new())),
         };
-        let header = self.header();
-        Ok(RecordReader {
-            header,
-            pieces,
-            piece,
-            read: 0,
-            left: 0,
-            begun: 0,
-            turn: Turn::default(),
-        })
+        Ok(RecordReader { pieces, ..self.reader_of(piece) })
+    }
+
+    /// Reads `records`, which are all of its records after decompression.
+    pub(super) fn reader_of<'a>(&'a self, records: Cow<'a, [u8]>) -> RecordReader<'a> {
+        let (header, turn) = (self.header(), Turn::default());
+        RecordReader { header, pieces: None, piece: records, read: 0, left: 0, begun: 0, turn }
     }
 }
 

@@ -1,6 +1,8 @@
 //! Finding a record of a batch by its time.
 
-use super::{BatchError, BatchHeader, RecordBatch};
+use super::{BatchError, BatchHeader, HEADER_LEN, RecordBatch, RecordReader};
+use crate::compression::{Codec, lz4};
+use crate::panics::contain;
 
 /// How far a record's timestamp can be ahead of its append with the default of
 /// `message.timestamp.after.max.ms`.
@@ -66,12 +68,14 @@ impl RecordBatch {
         if let Some(min) = self.packed_min_timestamp() {
             return Ok(min);
         }
-        let (mut reader, mut min) = (self.reader(max_bytes)?, i64::MAX);
-        while let Some(record) = reader.next_record()? {
-            reader.fields(|_| ())?;
-            min = min.min(record.timestamp);
+        if matches!(self.header().attributes.codec(), Ok(Codec::Lz4))
+            && let Some(frame) = lz4::Frame::parse(&self.bytes()[HEADER_LEN..])
+            && let Some(Some(min)) =
+                contain(|| frame.with_content(|records| smallest(self.reader_of(records.into()))))
+        {
+            return min;
         }
-        Ok(min)
+        smallest(self.reader(max_bytes)?)
     }
 
     fn find_since(
@@ -89,6 +93,15 @@ impl RecordBatch {
         }
         Ok(None)
     }
+}
+
+/// Reads only the start of each record.
+fn smallest(mut reader: RecordReader<'_>) -> Result<i64, BatchError> {
+    let mut min = i64::MAX;
+    while let Some(record) = reader.next_record()? {
+        min = min.min(record.timestamp);
+    }
+    Ok(min)
 }
 
 #[cfg(test)]

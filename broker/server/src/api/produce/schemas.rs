@@ -61,7 +61,7 @@ async fn check_once(
     if is_cheap {
         return check();
     }
-    let checked = broker.decompress(context, move || contain(check)).await;
+    let checked = broker.decompress(context, usize::MAX, move || contain(check)).await;
     let checked =
         checked.map_err(|error| Rejected::new(ErrorCode::KafkaStorageError, error.to_string()))?;
     let failed = || {
