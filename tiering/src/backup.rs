@@ -28,6 +28,7 @@ use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload};
 use strandline_bucket::Version;
 use strandline_protocol::Uuid;
+use strandline_supervisor::host::spawn_blocking;
 
 pub use self::catalog::Catalog;
 pub use self::erasures::Erasures;
@@ -203,7 +204,9 @@ impl BackupStore {
         metadata_index: Option<i64>,
         created_ms: i64,
     ) -> Result<(), TierError> {
-        let payload = tail.into_payload()?;
+        // One task makes all uploads, and the checksums would limit its rate.
+        let payload = spawn_blocking(|| tail.into_payload()).await;
+        let payload = payload.map_err(|_| TierError::Closed)??;
         let key = self.key(&name::tail(metadata_index, created_ms, new_id()));
         // With the condition, an attempt that arrives late cannot undo the rewrite of an erasure.
         let stored = match self.store.put_opts(&key, payload.clone(), PutMode::Create.into()).await

@@ -66,8 +66,13 @@ async fn a_late_tail_does_not_undo_an_erasure() {
 async fn a_tail_is_stored_if_only_its_response_is_lost() {
     let (fixture, store) = fixture(Fault::Hang, &[Operation::Put]).await;
     let backup = fixture.tier.backup();
+    let deliver = async {
+        // The paused clock advances only when the request hangs.
+        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        store.deliver_hung_puts().await
+    };
     let (put, delivered) =
-        futures::future::join(backup.put_tail(tail(), Some(1), 1), store.deliver_hung_puts()).await;
+        futures::future::join(backup.put_tail(tail(), Some(1), 1), deliver).await;
     put.unwrap();
     assert_eq!(delivered, 1);
 }

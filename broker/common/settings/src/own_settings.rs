@@ -38,7 +38,7 @@ fn threads(machine: &Machine) -> Value {
 
 fn replication_connections(machine: &Machine) -> Value {
     let connections = (machine.cpus as u64 / 2).min(machine.memory_bytes >> 30);
-    Value::Int(connections.clamp(1, 8).cast_signed())
+    Value::Int(connections.clamp(1, 16).cast_signed())
 }
 
 fn writer_threads(machine: &Machine) -> Value {
@@ -259,10 +259,10 @@ settings! {
          Partitions are spread over them by a hash. It is also the number of threads for \
          replication. Each connection stays on one of them, and buffers up to 16 MiB." {
             default: Fallback::Derived(
-                "half of the CPUs, but at most one for each GiB of the machine's memory, and 1 to 8",
+                "half of the CPUs, but at most one for each GiB of the machine's memory, and 1 to 16",
                 replication_connections,
             ),
-            validator: Validator::Between(1, 8),
+            validator: Validator::Between(1, 64),
         };
     CLUSTER_SETTINGS_GRACE: Duration = BrokerDynamic(Same) "cluster.settings.grace",
         "How long brokers may differ in a setting that must be the same before the health report \

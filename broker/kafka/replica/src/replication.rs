@@ -437,11 +437,15 @@ impl Replication {
 }
 
 /// The connection that carries a partition. Only the follower needs to know: a leader serves a session on the stream that
-/// began it. The index alone would not do, because one of three brokers leads every third partition.
+/// began it. The index alone would not do, because one of three brokers leads every third partition. Multiples of the
+/// golden ratio spread those more evenly than a hash (Fibonacci hashing).
 fn connection_of(tp: TopicPartition, connections: u8) -> u8 {
+    const GOLDEN_RATIO: u64 = 0x9E37_79B9_7F4A_7C15;
     let mut hasher = DefaultHasher::new();
-    tp.hash(&mut hasher);
-    u8::try_from(hasher.finish() % u64::from(connections)).expect("the remainder is below a u8")
+    tp.topic_id.hash(&mut hasher);
+    let step = u64::from(tp.partition.unsigned_abs()).wrapping_mul(GOLDEN_RATIO);
+    let fraction = u128::from(hasher.finish().wrapping_add(step));
+    u8::try_from((fraction * u128::from(connections)) >> 64).expect("it is below `connections`")
 }
 
 #[cfg(test)]
@@ -450,13 +454,13 @@ mod tests {
 
     #[test]
     fn the_partitions_of_one_leader_use_all_connections() {
-        for connections in 1..=8 {
+        for connections in 1..=16 {
             let mut counts = vec![0; usize::from(connections)];
             for partition in (0..).step_by(counts.len()).take(100 * counts.len()) {
                 let tp = TopicPartition { topic_id: Uuid([1; 16]), partition };
                 counts[usize::from(connection_of(tp, connections))] += 1;
             }
-            assert!(counts.iter().all(|count| (50..150).contains(count)), "{counts:?}");
+            assert!(counts.iter().all(|count| (80..120).contains(count)), "{counts:?}");
         }
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod packed_ranges;
 pub(crate) mod tail_copies;
 pub(crate) mod tail_index;
+mod tail_pace;
 pub(crate) mod tail_packer;
 pub(crate) mod tail_prefetch;
 pub(crate) mod tail_resumption;

@@ -72,6 +72,20 @@ impl TailPacker {
         Self { left: all.into(), concurrency, in_flight: VecDeque::new(), is_complete: true }
     }
 
+    /// At most `count_max` packers, which have different partitions. Each ends with an object that is
+    /// not full, so there is one for every `concurrency` objects.
+    pub(crate) fn split(all: Vec<Unstored>, concurrency: usize, count_max: usize) -> Vec<Self> {
+        let objects = all.iter().map(Unstored::bytes).sum::<u64>() / OBJECT_BYTES;
+        let count = usize::try_from(objects).unwrap_or(usize::MAX) / concurrency;
+        // Each holds one more object in memory.
+        let count = count.min(count_max).min(concurrency / 4).max(1);
+        let mut shares: Vec<Vec<_>> = (0..count).map(|_| Vec::new()).collect();
+        for (index, unstored) in all.into_iter().filter(|it| !it.offsets.is_empty()).enumerate() {
+            shares[index % count].push(unstored);
+        }
+        shares.into_iter().map(|share| Self::new(share, concurrency)).collect()
+    }
+
     pub(crate) fn is_done(&self) -> bool {
         self.left.is_empty()
     }

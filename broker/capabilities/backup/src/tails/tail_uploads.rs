@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::records::StoredEnd;
+use crate::tails::tail_pace::Pace;
 use crate::tails::tail_packer::{OBJECT_BYTES, TailPacker, Unstored, busy_topics};
 use crate::tails::tail_resumption::TailResumption;
 
@@ -48,6 +49,9 @@ const COMPRESSION_DIVISOR: u32 = 30;
 
 /// Number of size checks per upload interval.
 const SIZE_CHECKS_PER_INTERVAL: u32 = 10;
+
+/// The most threads that read objects at once. That matters when the records have left the cache.
+const PACKERS_MAX: usize = 4;
 
 /// The time between two uploads of the other topics while that of the busy ones lasts.
 const QUIET_INTERVAL: Duration = Duration::from_secs(10);
@@ -104,9 +108,11 @@ impl TailUploads {
         let (mut written, mut stored) = (0, None);
         let check_interval = interval / SIZE_CHECKS_PER_INTERVAL;
         let mut due = Instant::now() + interval;
+        let mut pace = Pace::new(check_interval, 2 * OBJECT_BYTES * self.concurrency as u64);
         loop {
-            job.pause(check_interval).await;
+            job.pause(pace.pause(Instant::now(), self.host.journal_bytes())).await;
             let began = Instant::now();
+            pace.checked(began, self.host.journal_bytes());
 
             // The metadata may have named a new store, or made this broker a leader.
             let now = (self.host.journal_bytes(), self.metadata.topology().index);
@@ -138,6 +144,7 @@ impl TailUploads {
                 Err(error) => {
                     self.tier.report(None, &error);
                     job.failed(error.explain());
+                    pace.reset();
                 }
             }
         }
@@ -302,8 +309,9 @@ impl TailUploads {
         let compresses = is_sixth && self.tier.options().compresses;
         let deadline = Instant::now() + if compresses { compression } else { Duration::ZERO };
         let (has_failed, is_complete) = (&AtomicBool::new(false), &AtomicBool::new(true));
-        let packer = TailPacker::new(all, concurrency);
-        let mut objects = objects(packer, deadline, has_failed, is_complete).fuse();
+        let packers = TailPacker::split(all, concurrency, PACKERS_MAX).into_iter();
+        let mut objects =
+            stream::select_all(packers.map(|it| objects(it, deadline, has_failed, is_complete)));
         let mut uploads = FuturesOrdered::<BoxFuture<'_, _>>::new();
         let mut outcome = Ok(());
         // After a failure the others still finish, because an erasure relies on their end.
@@ -366,7 +374,8 @@ fn objects<'a>(
             (object, packer)
         });
         let packed = packing.await.ok();
-        is_complete.store(packed.as_ref().is_some_and(|(_, it)| it.is_complete), Ordering::Relaxed);
+        let has_all = packed.as_ref().is_some_and(|(_, packer)| packer.is_complete);
+        is_complete.fetch_and(has_all, Ordering::Relaxed);
         packed.and_then(|(object, packer)| Some((object?, packer)))
     };
     stream::unfold(packer, next).boxed()
