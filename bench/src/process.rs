@@ -1,5 +1,7 @@
 //! Resource usage of a running process, as reported by the kernel.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs;
 use std::io::Read as _;
 use std::process::{Command, Stdio};
@@ -77,6 +79,32 @@ pub(crate) fn thread_cpu_time(pid: u32, name: &str) -> Result<Duration> {
         .flatten()
         .filter(|thread| read(thread, "comm").trim() == name);
     Ok(Duration::from_nanos(named.map(|thread| field(&read(&thread, "schedstat"), "")).sum()))
+}
+
+/// What one thread has done since it started.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Thread {
+    pub(crate) name: String,
+    pub(crate) cpu: Duration,
+    /// How often it has slept.
+    pub(crate) wake_ups: u64,
+}
+
+/// The living threads of `pid`, by their id.
+///
+/// # Errors
+/// If the process is gone.
+pub(crate) fn threads(pid: u32) -> Result<BTreeMap<OsString, Thread>> {
+    let describe = |entry: fs::DirEntry| {
+        let read = |file| fs::read_to_string(entry.path().join(file)).unwrap_or_default();
+        let thread = Thread {
+            name: read("comm").trim().to_owned(),
+            cpu: Duration::from_nanos(field(&read("schedstat"), "")),
+            wake_ups: field(&read("status"), "voluntary_ctxt_switches:"),
+        };
+        (entry.file_name(), thread)
+    };
+    Ok(fs::read_dir(format!("/proc/{pid}/task"))?.flatten().map(describe).collect())
 }
 
 /// The system calls that `pid` makes while `work` runs, counted by `perf`.

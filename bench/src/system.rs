@@ -144,18 +144,30 @@ impl Drop for Broker {
 pub(crate) struct Strandline {
     pub(crate) binary: PathBuf,
     name: &'static str,
+    /// Further settings of brokers in zones.
+    settings: &'static [&'static str],
 }
 
 impl Strandline {
+    /// The same build, with 16 threads for requests and 16 for replication.
+    pub(crate) fn with_many_threads(&self) -> Self {
+        let settings = &["threads=16", "cluster.replication.connections=16"];
+        Self { binary: self.binary.clone(), name: self.name, settings }
+    }
+
     /// Another build, to compare with.
     pub(crate) fn build_of(binary: PathBuf) -> Self {
-        Self { binary, name: "other build" }
+        Self { binary, name: "other build", settings: &[] }
     }
 
     /// Builds the binary with the cargo that runs us, unless `STRANDLINE_BROKER` names one.
     pub(crate) fn build() -> Result<Self> {
         if let Some(binary) = std::env::var_os("STRANDLINE_BROKER") {
-            return Ok(Self { binary: std::path::absolute(binary)?, name: "Strandline" });
+            return Ok(Self {
+                binary: std::path::absolute(binary)?,
+                name: "Strandline",
+                settings: &[],
+            });
         }
         let status = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".into()))
             .args([
@@ -178,7 +190,7 @@ impl Strandline {
             "{} is missing: run the bench with --profile dist",
             binary.display()
         );
-        Ok(Self { binary, name: "Strandline" })
+        Ok(Self { binary, name: "Strandline", settings: &[] })
     }
 
     /// Starts a broker on `dir` with `settings`, whose listener for clients is `bootstrap`.
@@ -202,6 +214,7 @@ impl Strandline {
     ) -> Result<Broker> {
         let Node { bootstrap, mut settings, diagnostics, .. } = node_settings(dir, node)?;
         settings.extend(more);
+        settings.extend(self.settings.iter().map(ToString::to_string));
         settings.push(format!("broker.rack=zone-{node}"));
         // As much as Kafka's heap.
         settings.push("memory=1GiB".to_owned());

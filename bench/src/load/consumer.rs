@@ -47,15 +47,16 @@ pub(super) fn consume_between(
     topic: &str,
     wanted: BTreeMap<i32, Range<i64>>,
 ) -> Result<Consumed> {
-    consume_while(leader, topic, wanted, |_| true)
+    consume_while(leader, topic, wanted, |_, _| true)
 }
 
-/// The same, but only as long as `continues` agrees, which sees the totals after each fetch.
+/// The same, but only as long as `continues` agrees, which sees the totals and the offsets that are left
+/// after each fetch.
 pub(crate) fn consume_while(
     leader: Address<'_>,
     topic: &str,
     mut wanted: BTreeMap<i32, Range<i64>>,
-    mut continues: impl FnMut(&Consumed) -> bool,
+    mut continues: impl FnMut(&Consumed, &BTreeMap<i32, Range<i64>>) -> bool,
 ) -> Result<Consumed> {
     let mut connection = Connection::open(leader)?;
     let mut consumed = Consumed { bytes: 0, records: 0, elapsed: Duration::ZERO };
@@ -84,7 +85,7 @@ pub(crate) fn consume_while(
             check(records.to_bytes(), &mut offsets.start, &mut consumed)?;
             progressed = Instant::now();
         }
-        if !continues(&consumed) {
+        if !continues(&consumed, &wanted) {
             break;
         }
     }

@@ -32,6 +32,8 @@ pub(super) struct Traffic<'a> {
     pub(super) started: Instant,
     /// The batches in each partition of a backlog.
     pub(super) backlog_batches: usize,
+    /// In MB/s, for all brokers together.
+    pub(super) paced_rate: Option<f64>,
     pub(super) progress: Progress,
 }
 
@@ -44,7 +46,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// The milliseconds of each request of a single client.
+    /// The milliseconds of each request of a single client, or of each paced batch.
     pub(super) fn latencies(&self) -> MutexGuard<'_, Vec<f64>> {
         self.latencies.lock().expect("no client panics")
     }
@@ -69,6 +71,7 @@ impl Traffic<'_> {
         let leaders = self.leaders.len();
         match self.load.clients {
             Clients::Streams { groups } => self.in_parallel(leaders, |at| self.stream(at, groups)),
+            Clients::Paced => self.in_parallel(leaders, |at| self.paced(at)),
             Clients::Singles(count) => self.singles(count),
             Clients::Backlog { groups } => self
                 .in_parallel(leaders * usize::try_from(groups)?, |at| {
@@ -78,7 +81,11 @@ impl Traffic<'_> {
     }
 
     /// Runs `work` on `count` threads. The first failure stops all clients.
-    fn in_parallel(&self, count: usize, work: impl Fn(usize) -> Result<()> + Sync) -> Result<()> {
+    pub(super) fn in_parallel(
+        &self,
+        count: usize,
+        work: impl Fn(usize) -> Result<()> + Sync,
+    ) -> Result<()> {
         let work = &|at| work(at).inspect_err(|_| self.progress.is_stopped.store(true, SeqCst));
         std::thread::scope(|scope| {
             let threads: Vec<_> = (0..count).map(|at| scope.spawn(move || work(at))).collect();
@@ -86,7 +93,7 @@ impl Traffic<'_> {
         })
     }
 
-    fn is_stopped(&self) -> bool {
+    pub(super) fn is_stopped(&self) -> bool {
         self.progress.is_stopped.load(SeqCst)
     }
 
@@ -94,12 +101,12 @@ impl Traffic<'_> {
         partition.unsigned_abs() as usize % self.leaders.len()
     }
 
-    fn led_by(&self, leader: usize) -> Vec<i32> {
+    pub(super) fn led_by(&self, leader: usize) -> Vec<i32> {
         (0..self.load.partitions).filter(|it| self.leader_of(*it) == leader).collect()
     }
 
     /// Whether a partition gets records yet. Each leader has one that does from the start.
-    fn is_open(&self, partition: i32, elapsed: Duration) -> bool {
+    pub(super) fn is_open(&self, partition: i32, elapsed: Duration) -> bool {
         let share = f64::from(partition) / f64::from(self.load.partitions);
         (partition.unsigned_abs() as usize) < self.leaders.len()
             || elapsed >= self.stagger.mul_f64(share)
@@ -122,7 +129,7 @@ impl Traffic<'_> {
                 return written.map(drop);
             };
             let all = self.led_by(leader).into_iter().map(|it| (it, 0..i64::MAX)).collect();
-            let read = consume_while(self.leaders[leader].into(), self.topic, all, |so_far| {
+            let read = consume_while(self.leaders[leader].into(), self.topic, all, |so_far, _| {
                 records.store(so_far.records, SeqCst);
                 so_far.records < produced.load(SeqCst)
             })?;
@@ -206,7 +213,7 @@ impl Traffic<'_> {
             let led = self.led_by(leader).into_iter();
             let wanted = led.map(|it| (it, start..batches * per_batch)).collect();
             let mut counted = 0;
-            consume_while(self.leaders[leader].into(), self.topic, wanted, |so_far| {
+            consume_while(self.leaders[leader].into(), self.topic, wanted, |so_far, _| {
                 self.progress.records.fetch_add(so_far.records - counted, SeqCst);
                 counted = so_far.records;
                 !self.is_stopped()

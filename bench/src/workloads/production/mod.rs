@@ -5,6 +5,8 @@
 
 mod clients;
 mod options;
+mod paced;
+mod stages;
 mod turn;
 
 use std::time::{Duration, Instant};
@@ -27,11 +29,20 @@ use crate::system::System;
 /// Long enough for a broker to read each upload back.
 const CONTENT_LIFETIME: Duration = Duration::from_secs(15);
 
+/// The rate of the load `paced`, as a share of the saturated one.
+const PACED_SHARE: f64 = 0.2;
+
+/// The least number of cores that a broker should be able to use.
+const USABLE_CORES_MIN: f64 = 20.0;
+
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let plan: Vec<_> = run.production.loads.iter().map(|it| (it, sides(run, it))).collect();
     let all_sides = || plan.iter().flat_map(|(_, sides)| sides.iter().copied());
     let has_old = all_sides().any(|side| side == Side::Old);
     ensure!(!has_old || !run.other.is_kafka(), "the system `old` needs `--against`");
+    let first = |name| plan.iter().position(|(it, _)| it.load.name == name).unwrap_or(usize::MAX);
+    let has_rate = run.production.paced_rate.is_some() || first("json") <= first("paced");
+    ensure!(has_rate, "the load `paced` needs `--paced-rate`, or `json` before it");
     let disk_limit = durable_append(&run.dir, 256 << 10, 512 << 20)?;
     eprintln!("  the disk alone takes {disk_limit:.0} MB/s of durable writes");
     with_ethernet_mtu(|| {
@@ -41,9 +52,14 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
                 clusters.push(start_cluster(run, side)?);
             }
         }
-        let mut rows = Vec::new();
+        let (mut rows, mut paced_rate) = (Vec::new(), run.production.paced_rate.map(f64::from));
         for (selection, sides) in &plan {
-            let results = take_turns(run, selection, sides, &mut clusters)?;
+            let results = take_turns(run, selection, sides, paced_rate, &mut clusters)?;
+            if let Some((_, ours)) = results.iter().find(|(side, _)| *side == Side::New)
+                && selection.load.name == "json"
+            {
+                paced_rate.get_or_insert(ours.figure * PACED_SHARE);
+            }
             rows.extend(compare(&selection.load, &results, disk_limit));
         }
         Ok(rows)
@@ -67,10 +83,15 @@ fn sides(run: &Run, selection: &Selection) -> Vec<Side> {
 }
 
 fn start_cluster(run: &Run, side: Side) -> Result<Cluster> {
-    let (running, store) = if matches!(side, Side::New | Side::Old) {
+    let (running, store) = if matches!(side, Side::New | Side::NewLarge | Side::Old) {
         let store = Store::start()?;
         store.forget_after(CONTENT_LIFETIME);
-        let system: &dyn System = if side == Side::New { &run.strandline } else { &*run.other };
+        let large = run.strandline.with_many_threads();
+        let system: &dyn System = match side {
+            Side::New => &run.strandline,
+            Side::NewLarge => &large,
+            _ => &*run.other,
+        };
         (start(run, system, true, Some(&store))?, Some(store))
     } else {
         (start(run, &ApacheKafka::assemble()?, side == Side::KafkaTls, None)?, None)
@@ -83,6 +104,7 @@ fn take_turns(
     run: &Run,
     selection: &Selection,
     sides: &[Side],
+    paced_rate: Option<f64>,
     clusters: &mut [Cluster],
 ) -> Result<Vec<(Side, Measured)>> {
     let load = selection.load;
@@ -97,7 +119,7 @@ fn take_turns(
     for &side in sides {
         let cluster = clusters.iter_mut().find(|cluster| cluster.side == side.cluster());
         let (cluster, started) = (cluster.expect("all clusters are started"), Instant::now());
-        let measured = Turn { run, cluster, side, load, events, time }.measure();
+        let measured = Turn { run, cluster, side, load, events, time, paced_rate }.measure();
         cluster.turns += 1;
         let (name, took) = (format!("{}, {}", load.name, side.name()), started.elapsed().as_secs());
         let problem = match measured {
@@ -119,11 +141,13 @@ fn take_turns(
 
 /// The rows of this build against each other system, or alone.
 fn compare(load: &Load, results: &[(Side, Measured)], disk_limit: f64) -> Vec<Row> {
-    let Some((_, ours)) = results.iter().find(|(side, _)| *side == Side::New) else {
+    let Some((own_side, ours)) =
+        results.iter().find(|(side, _)| matches!(side, Side::New | Side::NewLarge))
+    else {
         return Vec::new();
     };
     let mut rows = Vec::new();
-    for (side, theirs) in results.iter().filter(|(side, _)| *side != Side::New) {
+    for (side, theirs) in results.iter().filter(|(side, _)| side != own_side) {
         let (rate_min, cpu_max) = match side {
             Side::Old => (load.old_rate_min, 1.0 / load.old_rate_min),
             _ => (load.kafka_rate_min, load.kafka_cpu_max),
@@ -137,7 +161,10 @@ fn compare(load: &Load, results: &[(Side, Measured)], disk_limit: f64) -> Vec<Ro
         if load.is_latency() {
             row("p50", ours.unit, |it| it.figure, Target::RatioAtMost(1.0 / rate_min));
         } else {
-            row("rate", ours.unit, |it| it.figure, Target::RatioAtLeast(rate_min));
+            match load.clients {
+                Clients::Paced => row("p99", ours.unit, |it| it.figure, Target::RatioAtMost(1.0)),
+                _ => row("rate", ours.unit, |it| it.figure, Target::RatioAtLeast(rate_min)),
+            }
             row("CPU", "CPU-s/GB", |it| it.cpu_per_gigabyte, Target::RatioAtMost(cpu_max));
         }
     }
@@ -147,6 +174,10 @@ fn compare(load: &Load, results: &[(Side, Measured)], disk_limit: f64) -> Vec<Ro
     if rows.is_empty() {
         rows.push(alone("result", ours.unit, ours.figure, Target::AtLeast(0.0)));
         rows.push(alone("CPU", "CPU-s/GB", ours.cpu_per_gigabyte, Target::AtLeast(0.0)));
+    }
+    if *own_side == Side::NewLarge {
+        let what = "CPU time over that of the busiest serial stage";
+        rows.push(alone(what, "ratio", ours.usable_cores, Target::AtLeast(USABLE_CORES_MIN)));
     }
     // On tmpfs, nothing is written to a disk.
     if let Some(most) = load.disk_max.filter(|_| ours.disk_per_byte > 0.0) {

@@ -10,11 +10,11 @@ use crate::workloads::replicated::{LARGE, LZ4, SMALL, Shape};
 #[command(next_help_heading = "The group `production`")]
 #[group(id = "steady")]
 pub(crate) struct Options {
-    /// The loads, separated by commas: json, lz4, groups, small, single-records, random, zstd, unpacked, json-local,
-    /// lz4-local, backlog, latency and latency-one-replica. Each can have its own systems and seconds, as in
-    /// `backlog:new+old:20`.
+    /// The loads, separated by commas: json, lz4, paced, groups, small, single-records, random, zstd, unpacked,
+    /// json-local, lz4-local, wide, backlog, latency and latency-one-replica. Each can have its own systems and
+    /// seconds, as in `backlog:new+old:20`.
     #[arg(long, value_delimiter = ',', value_parser = Selection::parse)]
-    #[arg(default_value = "json,lz4,groups,single-records,latency,small")]
+    #[arg(default_value = "json,lz4,paced,groups,single-records,latency,small")]
     pub(super) loads: Vec<Selection>,
     /// The systems for the other loads [default: new, kafka, old with `--against`, and kafka-flush for latencies].
     #[arg(long, value_delimiter = ',')]
@@ -25,6 +25,9 @@ pub(crate) struct Options {
     /// The longest warm-up of Kafka for one load.
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     pub(super) warm_up_max: u64,
+    /// The rate of `paced` [default: a fifth of what this build has reached with `json` earlier in the run].
+    #[arg(long, value_name = "MB/s", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) paced_rate: Option<u32>,
 }
 
 /// A system that is measured.
@@ -32,6 +35,8 @@ pub(crate) struct Options {
 pub(super) enum Side {
     /// This build.
     New,
+    /// This build, with 16 threads for requests and 16 for replication.
+    NewLarge,
     /// The program that `--against` names.
     Old,
     /// Apache Kafka with its defaults.
@@ -40,22 +45,30 @@ pub(super) enum Side {
     KafkaFlush,
     /// Apache Kafka with TLS between its brokers.
     KafkaTls,
+    /// Both: Apache Kafka with the promises of Strandline, apart from the bucket.
+    KafkaEqual,
 }
 
 impl Side {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::New => "Strandline",
+            Self::NewLarge => "Strandline with 16 threads",
             Self::Old => "the other build",
             Self::Kafka => "Kafka",
             Self::KafkaFlush => "Kafka with flush.messages=1",
             Self::KafkaTls => "Kafka with TLS",
+            Self::KafkaEqual => "Kafka with TLS and flush.messages=1",
         }
     }
 
     /// The side whose brokers it uses.
     pub(super) fn cluster(self) -> Self {
-        if self == Self::KafkaFlush { Self::Kafka } else { self }
+        match self {
+            Self::KafkaFlush => Self::Kafka,
+            Self::KafkaEqual => Self::KafkaTls,
+            other => other,
+        }
     }
 }
 
@@ -94,6 +107,8 @@ impl Selection {
 pub(super) enum Clients {
     /// Each broker has a producer of batches, which this many consumer groups follow.
     Streams { groups: usize },
+    /// Each broker has a producer of evenly spaced batches, and a consumer that follows it.
+    Paced,
     /// This many producers send single records, one at a time.
     Singles(usize),
     /// This many consumer groups read a backlog again and again.
@@ -148,9 +163,11 @@ const BASE: Load = Load {
 const LATENCY: Load =
     Load { name: "latency", clients: Clients::Singles(1), partitions: 1, shape: None, ..BASE };
 
-const LOADS: [Load; 13] = [
-    Load { name: "json", kafka_rate_min: 1.25, kafka_cpu_max: 0.75, disk_max: Some(0.3), ..BASE },
-    Load { name: "lz4", shape: Some(LZ4), kafka_rate_min: 1.25, kafka_cpu_max: 0.7, ..BASE },
+const LOADS: [Load; 15] = [
+    Load { name: "json", kafka_rate_min: 1.15, kafka_cpu_max: 0.85, disk_max: Some(0.3), ..BASE },
+    Load { name: "lz4", shape: Some(LZ4), kafka_rate_min: 1.2, kafka_cpu_max: 0.75, ..BASE },
+    Load { name: "paced", clients: Clients::Paced, kafka_cpu_max: 0.6, ..BASE },
+    Load { name: "wide", partitions: 96, shape: Some(LZ4), ..BASE },
     Load { name: "groups", clients: Clients::Streams { groups: 3 }, ..BASE },
     Load { name: "small", partitions: SMALL.partitions, shape: Some(SMALL), ..BASE },
     Load { name: "single-records", clients: Clients::Singles(64), shape: None, ..BASE },

@@ -9,12 +9,13 @@ use strandline_harness::http::metric_sum;
 
 use super::clients::{LAG_BYTES_MAX, Progress, Traffic};
 use super::options::{Clients, Load, Side};
+use super::stages::{Snapshot, Stages};
 use crate::cloud::{Received, Store};
 use crate::compare::Run;
 use crate::load::{Events, create_replicated_topic, delete_topic, trim};
 use crate::machine::device_written_bytes;
 use crate::process::machine_cpu_time;
-use crate::row::{median, number};
+use crate::row::number;
 use crate::warm::{FLAT_PASSES, Running, Series};
 use crate::workloads::replicated::expositions;
 
@@ -55,6 +56,8 @@ struct Sample {
     disk_bytes: f64,
     /// Of one replica.
     journal_bytes: f64,
+    /// Of all brokers.
+    durable_writes: f64,
     upload_backlog: f64,
     recovery_point: f64,
     received: Received,
@@ -63,13 +66,15 @@ struct Sample {
 /// The result of a turn. Bytes of records count before compression.
 #[derive(Debug)]
 pub(super) struct Measured {
-    /// The rate, or the median latency of a single client.
+    /// The rate, the median latency of a single client, or the p99 of a paced load.
     pub(super) figure: f64,
     pub(super) unit: &'static str,
     pub(super) cpu_per_gigabyte: f64,
     /// What each replica has written to the disk per byte of records.
     pub(super) disk_per_byte: f64,
     pub(super) disk_megabytes_per_second: f64,
+    /// A broker's CPU time divided by that of its busiest serial stage.
+    pub(super) usable_cores: f64,
     /// All that was observed, for the reader.
     pub(super) summary: String,
     /// Why the result does not count.
@@ -83,6 +88,7 @@ pub(super) struct Turn<'a> {
     pub(super) load: Load,
     pub(super) events: &'a Events,
     pub(super) time: Duration,
+    pub(super) paced_rate: Option<f64>,
 }
 
 impl Turn<'_> {
@@ -105,6 +111,7 @@ impl Turn<'_> {
             stagger: self.segment_time(),
             started: Instant::now(),
             backlog_batches: events.batches_in(backlog_bytes / usize::try_from(load.partitions)?),
+            paced_rate: self.paced_rate,
             progress: Progress::default(),
         };
         let measured = traffic.prepare().and_then(|()| {
@@ -136,7 +143,7 @@ impl Turn<'_> {
     fn configs(&self) -> Vec<(&'static str, String)> {
         let mut configs =
             Vec::from_iter(self.load.config.map(|(name, value)| (name, value.into())));
-        if self.side == Side::KafkaFlush {
+        if matches!(self.side, Side::KafkaFlush | Side::KafkaEqual) {
             configs.push(("flush.messages", "1".to_owned()));
         }
         if !self.is_writing() {
@@ -170,9 +177,13 @@ impl Turn<'_> {
             seconds >= shortest && (!is_kafka || seconds >= longest || is_warm(samples, PASS_TICKS))
         })?;
         traffic.progress.latencies().clear();
+        let threads = Snapshot::take(&self.cluster.running)?;
         let samples =
             self.sample_until(traffic, |_, seconds| seconds >= self.time.as_secs_f64())?;
-        let mut measured = self.evaluate(&samples, median(&traffic.progress.latencies()))?;
+        let stages = Snapshot::take(&self.cluster.running)?.since(&threads);
+        let mut latencies = traffic.progress.latencies().clone();
+        latencies.sort_by(f64::total_cmp);
+        let mut measured = self.evaluate(&samples, &latencies, &stages)?;
         let seconds = warm_up[warm_up.len() - 1].seconds - warm_up[0].seconds;
         write!(measured.summary, "; warm-up {seconds:.0} s")?;
         let sixth = (samples.len() - 1) / (2 * FLAT_PASSES);
@@ -223,6 +234,7 @@ impl Turn<'_> {
         let journals: f64 = values("strandline_journal_written_bytes_total").sum();
         Ok(Sample {
             journal_bytes: journals / self.load.replicas as f64,
+            durable_writes: values("strandline_journal_groups_total").sum(),
             upload_backlog: values("strandline_tier_upload_debt_bytes").sum(),
             recovery_point: values("strandline_tier_recovery_point_seconds").fold(0.0, f64::max),
             received: store.received(),
@@ -230,14 +242,17 @@ impl Turn<'_> {
         })
     }
 
-    fn evaluate(&self, samples: &[Sample], latency: f64) -> Result<Measured> {
+    /// `latencies` are sorted.
+    fn evaluate(&self, samples: &[Sample], latencies: &[f64], stages: &Stages) -> Result<Measured> {
         let (first, last) = samples.first().zip(samples.last()).context("no samples")?;
         let added = |of: fn(&Sample) -> f64| of(last) - of(first);
         let (seconds, records) = (added(|it| it.seconds), added(|it| it.records));
         ensure!(records > 0.0, "no record was written or read");
         let bytes = records * self.events.record_bytes();
+        let permille = |n: usize| latencies.get(latencies.len() * n / 1_000).map_or(0.0, |it| *it);
         let (figure, unit) = match self.load.clients {
-            Clients::Singles(1) => (latency, "ms"),
+            Clients::Singles(1) => (permille(500), "ms"),
+            Clients::Paced => (permille(990), "ms"),
             Clients::Singles(_) => (records / seconds, "1/s"),
             _ => (bytes / 1e6 / seconds, "MB/s"),
         };
@@ -252,21 +267,25 @@ impl Turn<'_> {
             cpu / seconds,
             added(|it| it.machine_cpu) / seconds,
         );
+        if self.load.clients == Clients::Paced {
+            let (rate, [p50, p999]) = (bytes / 1e6 / seconds, [500, 999].map(permille));
+            write!(
+                summary,
+                "; at {rate:.0} MB/s: p50 {p50:.1}, p99 {figure:.1}, p99.9 {p999:.1} ms"
+            )?;
+        }
+        let batches = records / self.events.per_batch as f64;
+        write!(summary, "; per batch: {:.1} wake-ups", stages.wake_ups as f64 / batches)?;
+        let usable_cores = cpu / self.cluster.running.brokers.len() as f64 / stages.serial_seconds;
+        if !self.cluster.running.is_kafka {
+            let (writes, busiest) = (added(|it| it.durable_writes) / batches, &stages.busiest);
+            write!(summary, ", {writes:.2} durable writes; {usable_cores:.1} times {busiest:?}")?;
+        }
         let mut objections = Vec::new();
         if self.cluster.running.is_kafka {
             write!(summary, "; compilers {:.0} %", 1e2 * added(|it| it.cpu.1).max(0.0) / cpu)?;
         } else if self.load.has_uploads && self.is_writing() {
-            let highest = |of: fn(&Sample) -> f64| samples.iter().map(of).fold(0.0, f64::max);
-            write!(
-                summary,
-                "; per byte: journal {:.2}, tails {:.2}, segments {:.2}; \
-                 highest upload backlog {:.0} MB, recovery point {:.1} s",
-                added(|it| it.journal_bytes) / bytes,
-                added(|it| it.received.tail_bytes as f64) / bytes,
-                added(|it| it.received.segment_bytes as f64) / bytes,
-                highest(|it| it.upload_backlog) / 1e6,
-                highest(|it| it.recovery_point),
-            )?;
+            summary += &upload_summary(samples, bytes);
             objections = upload_objections(samples);
         }
         Ok(Measured {
@@ -275,6 +294,7 @@ impl Turn<'_> {
             cpu_per_gigabyte,
             disk_per_byte,
             disk_megabytes_per_second,
+            usable_cores,
             summary,
             objections,
         })
@@ -289,6 +309,22 @@ fn is_warm(samples: &[Sample], ticks: usize) -> bool {
         series.add_cpu(pass[0].records - pass[1].records, pass[1].cpu, pass[0].cpu);
     }
     series.is_warm()
+}
+
+/// What was stored for `bytes` of records, and how far the uploads fell behind.
+fn upload_summary(samples: &[Sample], bytes: f64) -> String {
+    let (first, last) = (&samples[0], &samples[samples.len() - 1]);
+    let per_byte = |figure: fn(&Sample) -> f64| (figure(last) - figure(first)) / bytes;
+    let highest = |figure: fn(&Sample) -> f64| samples.iter().map(figure).fold(0.0, f64::max);
+    format!(
+        "; per byte: journal {:.2}, tails {:.2}, segments {:.2}; \
+         highest upload backlog {:.0} MB, recovery point {:.1} s",
+        per_byte(|it| it.journal_bytes),
+        per_byte(|it| it.received.tail_bytes as f64),
+        per_byte(|it| it.received.segment_bytes as f64),
+        highest(|it| it.upload_backlog) / 1e6,
+        highest(|it| it.recovery_point),
+    )
 }
 
 /// The reasons to doubt that the uploads would keep up forever.
