@@ -143,6 +143,7 @@ pub const DECLARED: &[Declared] = &[
         "",
         "Bytes of record batches sent to consumers from partitions that this broker follows",
     ),
+    counter("fetch_partitions", "", "Partitions that fetches have checked for records"),
     counter("packed_batches", "", "Batches that this broker packed as their leader"),
     counter("packing_saved_bytes", "", "Bytes by which those batches became smaller"),
     counter("unpacked_batches", "", "Batches that this broker unpacked for consumers"),

@@ -220,6 +220,8 @@ pub struct Metrics {
     pub share_archived_records: Counter,
     /// Bytes that consumers got from partitions that this broker follows.
     pub follower_out_bytes: Counter,
+    /// Partitions that fetches have checked for records.
+    pub fetch_partitions: Counter,
     pub packing: Packing,
     pub zones: ZoneTraffic,
     pub journal_groups: JournalGroups,
@@ -245,6 +247,12 @@ fn latency_histogram() -> Histogram {
     Histogram::new(LATENCY_BOUNDS_SECONDS)
 }
 
+fn registered(registry: &mut Registry, name: &'static str) -> Counter {
+    let counter = Counter::default();
+    registry.register(name, help(name), counter.clone());
+    counter
+}
+
 impl Metrics {
     /// Metrics with at most about `series_max` series.
     #[must_use]
@@ -252,10 +260,7 @@ impl Metrics {
         let mut registry = Registry::with_prefix("strandline");
         let api_latency = HistogramFamily::new_with_constructor(latency_histogram);
         let api_errors = Family::default();
-        let connections_accepted = Counter::default();
         let refused = Family::default();
-        let group_rebalances = Counter::default();
-        let share_archived_records = Counter::default();
         let sources = Arc::new(Sources::default());
         let topics_max = series_max / TOPIC_SHARE / TOPIC_SERIES;
         let tenants = Tenants::new(TENANTS_MAX);
@@ -274,20 +279,12 @@ impl Metrics {
             api_latency.clone(),
         );
         registry.register("request_errors", help("request_errors"), api_errors.clone());
-        registry.register(
-            "connections_accepted",
-            help("connections_accepted"),
-            connections_accepted.clone(),
-        );
+        let connections_accepted = registered(&mut registry, "connections_accepted");
         registry.register("connections_refused", help("connections_refused"), refused.clone());
-        registry.register(
-            "share_archived_records",
-            help("share_archived_records"),
-            share_archived_records.clone(),
-        );
-        registry.register("group_rebalances", help("group_rebalances"), group_rebalances.clone());
-        let (name, follower_out_bytes) = ("follower_out_bytes", Counter::default());
-        registry.register(name, help(name), follower_out_bytes.clone());
+        let share_archived_records = registered(&mut registry, "share_archived_records");
+        let group_rebalances = registered(&mut registry, "group_rebalances");
+        let follower_out_bytes = registered(&mut registry, "follower_out_bytes");
+        let fetch_partitions = registered(&mut registry, "fetch_partitions");
         let packing = Packing::registered(&mut registry);
         let journal_groups = JournalGroups::new();
         for (name, histogram) in [
@@ -313,6 +310,7 @@ impl Metrics {
             group_rebalances,
             share_archived_records,
             follower_out_bytes,
+            fetch_partitions,
             packing,
             zones,
             journal_groups,
@@ -484,6 +482,7 @@ impl Metrics {
         all.add("connections_accepted", "", count(&self.connections_accepted));
         all.add("share_archived_records", "", count(&self.share_archived_records));
         all.add("follower_out_bytes", "", count(&self.follower_out_bytes));
+        all.add("fetch_partitions", "", count(&self.fetch_partitions));
         for (name, counter) in self.packing.counters() {
             all.add(name, "", count(counter));
         }

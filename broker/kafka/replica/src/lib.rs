@@ -84,7 +84,7 @@ pub use leader::Leadership;
 pub use outgrown_moves::OutgrownMoves;
 pub use partition::{Acks, Isolation, Partition, RecoveringLog};
 pub use partitions::Partitions;
-pub use purgatory::{DelayedFetch, DelayedProduce};
+pub use purgatory::{DelayedFetch, DelayedProduce, FetchWatcher};
 pub use reach::Survey;
 pub use replication::{Replication, ReplicationUsage, ZoneUsage};
 pub use slow_disk::WriteTimes;

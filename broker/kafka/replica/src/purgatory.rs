@@ -109,6 +109,12 @@ impl ProducePurgatory {
     }
 }
 
+/// What a partition tells of its next change.
+pub trait FetchWatcher: Send + Sync + std::fmt::Debug {
+    /// Reports a change.
+    fn wake(&self);
+}
+
 /// A fetch that waits for a change of any of its partitions.
 #[derive(Debug, Default)]
 pub struct DelayedFetch {
@@ -116,14 +122,15 @@ pub struct DelayedFetch {
     waker: AtomicWaker,
 }
 
-impl DelayedFetch {
-    /// Reports a change.
-    pub fn wake(&self) {
+impl FetchWatcher for DelayedFetch {
+    fn wake(&self) {
         if !self.is_woken.swap(true, Ordering::AcqRel) {
             self.waker.wake();
         }
     }
+}
 
+impl DelayedFetch {
     /// Waits for a change since the last call. Cancel safe.
     pub async fn woken(&self) {
         poll_fn(|cx| {
@@ -143,16 +150,16 @@ impl DelayedFetch {
 /// Fetches that wait for a partition.
 #[derive(Debug, Default)]
 pub(super) struct FetchPurgatory {
-    waits: Vec<Weak<DelayedFetch>>,
+    waits: Vec<Weak<dyn FetchWatcher>>,
 }
 
 impl FetchPurgatory {
-    pub(super) fn add(&mut self, wait: &Arc<DelayedFetch>) {
+    pub(super) fn add(&mut self, wait: &Arc<impl FetchWatcher + 'static>) {
         // Removes abandoned fetches before the list has to grow.
         if self.waits.len() == self.waits.capacity() {
             self.waits.retain(|w| w.strong_count() > 0);
         }
-        self.waits.push(Arc::downgrade(wait));
+        self.waits.push(Arc::downgrade(wait) as _);
     }
 
     pub(super) fn take(&mut self) -> Self {
@@ -210,7 +217,7 @@ mod tests {
     fn fetches_that_gave_up_do_not_pile_up() {
         let mut waits = FetchPurgatory::default();
         for _ in 0..1000 {
-            waits.add(&Arc::default());
+            waits.add(&Arc::<DelayedFetch>::default());
         }
         assert!(waits.waits.len() < 10);
         let wait = Arc::new(DelayedFetch::default());

@@ -13,6 +13,7 @@ mod audit;
 mod authorization;
 mod connections;
 mod deny_all;
+mod fetch_sessions;
 mod fixture;
 mod groups;
 mod missing_store;

@@ -136,9 +136,9 @@ async fn set_log_start(
     partition.report(PartitionEvent::Deleted { reason }, leader_epoch, offsets);
     let index = broker.metadata.applied_index();
     let topic = &*partition.topic().label();
-    let partition = Arc::clone(partition);
-    let outcome =
-        broker.blocking.run(move || partition.log().set_log_start_offset(offset, index)).await;
+    let log = Arc::clone(partition.log());
+    let outcome = broker.blocking.run(move || log.set_log_start_offset(offset, index)).await;
+    partition.wake_fetches();
     match outcome {
         Some(Ok(())) => Ok(()),
         Some(Err(error)) => {

@@ -1,7 +1,8 @@
 //! Kafka API: Fetch. Records from an offset on; waits for them if there are none.
 
 pub(super) mod entry;
-pub(super) mod session;
+mod session;
+pub(super) mod session_partitions;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,8 @@ use strandline_security::{Operation, Resource};
 use strandline_settings::broker_settings::REPLICA_SELECTOR_CLASS;
 use strandline_tenancy::Rate;
 
-use self::session::{Kind, Wanted};
+use self::session::Kind;
+use self::session_partitions::Wanted;
 use super::leader_hints::{LeaderHints, LeaderNode};
 use super::topic_ref::TopicRef;
 use super::{Broker, RequestContext, authorization};
@@ -89,17 +91,18 @@ pub async fn handle(
         return Fetched::throttled(kind);
     }
     let entries = resolve(broker, context, &request, wanted).await;
+    let mut fetch = Fetch { broker, context, request: &request, kind, entries };
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = Instant::now() + max_wait.min(WAIT_MAX);
     let limits = limits(broker, context, &request, bytes_max);
     let waits_at_gaps = !max_wait.is_zero() && limits.min_bytes > 0 && !limits.keeps_empty_batches;
-    let (data, memory) = read(broker, context, &entries, limits, deadline, waits_at_gaps).await;
+    let (data, memory) = fetch.read(limits, deadline, waits_at_gaps).await;
     if let Some(account) = context.rated_account() {
         let bytes = data.iter().filter_map(|data| data.records.as_ref()).map(Records::len).sum();
         account.pass(Rate::BytesOut, bytes).await;
     }
     let is_nearby = is_nearby(broker, &request.rack_id);
-    let mut response = respond(broker, context, kind, entries, data, is_nearby).await;
+    let mut response = respond(broker, context, fetch.kind, fetch.entries, data, is_nearby).await;
     if is_replica(&request) {
         // Brokers know each other.
         response.node_endpoints.clear();
@@ -144,50 +147,78 @@ fn limits(
     }
 }
 
-/// Reads once the partitions have enough bytes, one of them has an error, or the deadline is reached.
-/// With `waits_at_gaps`, the empty batches of gaps are not enough.
-async fn read(
-    broker: &Broker,
-    context: &RequestContext,
-    entries: &[Entry],
-    limits: Limits,
-    deadline: Instant,
-    waits_at_gaps: bool,
-) -> (Vec<PartitionData>, Option<Reservation>) {
-    let partitions = || entries.iter().filter_map(|e| e.partition.as_ref().ok());
-    let mut waiting: Option<Arc<DelayedFetch>> = None;
-    let mut until = deadline;
-    loop {
-        let round = start_round(broker, context, entries, limits);
-        let over = entries.is_empty() || Instant::now() >= until;
-        if over || round.is_satisfied() || broker.stopping.is_cancelled() {
-            let (mut data, memory) = round.complete(deadline).await;
-            until = deadline + GAP_DELAY;
-            if !waits_at_gaps || !has_only_gaps(&data) || Instant::now() >= until {
-                return (data, memory);
-            }
-            if broker.stopping.is_cancelled() {
-                data.iter_mut().for_each(|data| data.records = Some(Records::default()));
-                return (data, None);
-            }
+/// A request while it waits for records.
+struct Fetch<'a> {
+    broker: &'a Arc<Broker>,
+    context: &'a RequestContext,
+    request: &'a FetchRequest,
+    kind: Kind,
+    /// All partitions of the request, or those of its session that are due.
+    entries: Vec<Entry>,
+}
+
+impl Fetch<'_> {
+    /// Reads once the partitions have enough bytes, one of them has an error, or the deadline is reached.
+    /// With `waits_at_gaps`, the empty batches of gaps are not enough.
+    async fn read(
+        &mut self,
+        limits: Limits,
+        deadline: Instant,
+        waits_at_gaps: bool,
+    ) -> (Vec<PartitionData>, Option<Reservation>) {
+        let Self { broker, context, .. } = *self;
+        let (mut waiting, mut until) = (None, deadline);
+        let mut has_partitions = !self.entries.is_empty();
+        if let Kind::Incremental(session) = &self.kind {
+            has_partitions = session.with_partitions(|all| all.len() > 0).unwrap_or(false);
+            waiting = Some(self.watch().await);
         }
-        let Some(wait) = &waiting else {
-            // Checks again after registering, so that no change in between is missed.
-            let wait = Arc::new(DelayedFetch::default());
-            partitions().for_each(|p| p.wake_on_change(&wait));
-            waiting = Some(wait);
-            continue;
+        loop {
+            broker.metrics.fetch_partitions.inc_by(self.entries.len() as u64);
+            {
+                let round = start_round(broker, context, &self.entries, limits);
+                let over = !has_partitions || Instant::now() >= until;
+                if over || round.is_satisfied() || broker.stopping.is_cancelled() {
+                    let (mut data, memory) = round.complete(deadline).await;
+                    until = deadline + GAP_DELAY;
+                    if !waits_at_gaps || !has_only_gaps(&data) || Instant::now() >= until {
+                        return (data, memory);
+                    }
+                    if broker.stopping.is_cancelled() {
+                        data.iter_mut().for_each(|data| data.records = Some(Records::default()));
+                        return (data, None);
+                    }
+                }
+            }
+            // The first time, it checks again after registering, so that no change in between is missed.
+            if let Some(wait) = &waiting {
+                tokio::select! {
+                    () = wait.woken() => {}
+                    () = tokio::time::sleep_until(until) => continue,
+                    () = broker.stopping.cancelled() => continue,
+                }
+            }
+            waiting = Some(self.watch().await);
+        }
+    }
+
+    /// Returns what the next change of a partition wakes. With a session, it also updates the entries.
+    async fn watch(&mut self) -> Arc<DelayedFetch> {
+        // A new one: partitions that did not fire still hold the old one.
+        let (broker, wait) = (self.broker, Arc::new(DelayedFetch::default()));
+        let Kind::Incremental(session) = &self.kind else {
+            let partitions = self.entries.iter().filter_map(|entry| entry.partition.as_ref().ok());
+            partitions.for_each(|partition| partition.wake_on_change(&wait));
+            return wait;
         };
-        tokio::select! {
-            () = wait.woken() => {
-                // A new one: partitions that did not fire still hold the old one.
-                let wait = Arc::new(DelayedFetch::default());
-                partitions().for_each(|p| p.wake_on_change(&wait));
-                waiting = Some(wait);
-            }
-            () = tokio::time::sleep_until(until) => {}
-            () = broker.stopping.cancelled() => {}
+        let (now, index) = (broker.clock.monotonic(), broker.metadata.topology().index);
+        let due = session.with_partitions(|partitions| partitions.due(&wait, now, index));
+        let (wanted, watchers) = due.unwrap_or_default();
+        self.entries = resolve(broker, self.context, self.request, wanted).await;
+        for (entry, watcher) in self.entries.iter().zip(&watchers) {
+            entry.partition.iter().for_each(|partition| partition.wake_on_change(watcher));
         }
+        wait
     }
 }
 

@@ -27,7 +27,7 @@ use tokio::time::Instant;
 
 use self::batches::{batches, cut};
 use super::fetch::entry::{Entry, start_round};
-use super::fetch::session::Wanted;
+use super::fetch::session_partitions::Wanted;
 use super::fetch::within_plan;
 use super::leader_hints::{LeaderHints, LeaderNode};
 use super::share_consumer::ShareConsumer;

@@ -11,7 +11,7 @@ use strandline_metadata::{Metadata, ProposeError, Refusal};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_replica::{DelayedFetch, Partition};
+use strandline_replica::{DelayedFetch, FetchWatcher as _, Partition};
 use strandline_supervisor::spawn_owned;
 use tokio::sync::{Notify, watch};
 

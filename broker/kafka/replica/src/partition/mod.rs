@@ -35,7 +35,7 @@ use super::leader::{Leader, Leadership};
 use super::messages::Report;
 use super::packer::Packer;
 use super::partitions::Wakers;
-use super::purgatory::{DelayedFetch, DelayedProduce, FetchPurgatory, ProducePurgatory};
+use super::purgatory::{DelayedProduce, FetchPurgatory, FetchWatcher, ProducePurgatory};
 use super::push_compression::PushCompressor;
 use super::replica::{Acknowledgement, LogEnds, Replica};
 use super::topic::TopicHandle;
@@ -463,8 +463,8 @@ impl Partition {
         code
     }
 
-    /// Wakes `wait` when the high watermark moves or the partition is removed.
-    pub fn wake_on_change(&self, wait: &Arc<DelayedFetch>) {
+    /// Wakes `wait` once, when the high watermark moves or the partition is removed.
+    pub fn wake_on_change(&self, wait: &Arc<impl FetchWatcher + 'static>) {
         self.fetches.lock().add(wait);
     }
 
@@ -612,7 +612,8 @@ impl Partition {
         }
     }
 
-    fn wake_fetches(&self) {
+    /// Makes fetches check it again.
+    pub fn wake_fetches(&self) {
         let mut fetches = self.fetches.lock();
         if !fetches.is_empty() {
             let waits = fetches.take();

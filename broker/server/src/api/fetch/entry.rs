@@ -6,7 +6,7 @@ use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::Partition;
 use strandline_replica::read::{Limits, Position, Readable, Reader, Round};
 
-use super::session::Wanted;
+use super::session_partitions::Wanted;
 use crate::api::{Broker, RequestContext};
 
 /// One partition of a fetch.

@@ -10,17 +10,17 @@
 //! that it evicts only its own sessions.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_protocol::ErrorCode;
-use strandline_protocol::codec::{StrBytes, Uuid};
 use strandline_protocol::messages::FetchRequest;
 use strandline_protocol::messages::fetch_response::PartitionData;
 use strandline_resources::{TENANT_SHARE_PERCENT, random_bytes};
 use strandline_security::Tenant;
 
-use crate::api::topic_ref::TopicRef;
+use super::session_partitions::{SessionPartitions, Wanted, wanted};
 
 /// Epoch of a request that opens a session.
 const INITIAL_EPOCH: i32 = 0;
@@ -31,63 +31,65 @@ const FINAL_EPOCH: i32 = -1;
 /// Minimum age before a session can be evicted, as in Kafka.
 const EVICTION_AGE_MIN: Duration = Duration::from_secs(120);
 
-/// Partitions of all sessions together: about 10 MB, or 35 MB if every topic name has the maximum length.
+/// Partitions of all sessions together: about 35 MB, or 60 MB if every topic name has the maximum length.
 const PARTITIONS_MAX: usize = 100_000;
-
-/// A partition in a fetch request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
-    pub topic: TopicRef,
-    pub partition: i32,
-    /// The client's leader epoch, -1 for none, which all negative ones stand for.
-    pub current_leader_epoch: i32,
-    pub fetch_offset: i64,
-    /// The epoch of the record before the offset, -1 if unknown.
-    pub last_fetched_epoch: i32,
-    pub max_bytes: i32,
-}
-
-/// A partition in a session.
-#[derive(Debug, Clone)]
-struct Cached {
-    wanted: Wanted,
-    high_watermark: i64,
-    log_start_offset: i64,
-}
 
 #[derive(Debug)]
 struct Session {
     /// Others cannot use it.
     tenant: Tenant,
-    /// Epoch of the next request.
-    next_epoch: i32,
     by_id: bool,
     created: Duration,
     last_used: Duration,
-    /// In the order of reading; partitions that had data move to the end.
-    partitions: Vec<Cached>,
+    /// The number of its partitions.
+    partitions: usize,
+    state: Arc<Mutex<SessionState>>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What a fetch uses without the lock of all sessions.
+#[derive(Debug)]
+struct SessionState {
+    /// Epoch of the next request.
+    next_epoch: i32,
+    partitions: SessionPartitions,
+}
+
+/// One request of a session.
+#[derive(Debug)]
+pub struct Increment {
+    id: i32,
+    /// The session's epoch after this request.
+    next_epoch: i32,
+    state: Arc<Mutex<SessionState>>,
+}
+
+impl Increment {
+    /// `None` if another connection has used the session since this request began.
+    pub(super) fn with_partitions<T>(
+        &self,
+        act: impl FnOnce(&mut SessionPartitions) -> T,
+    ) -> Option<T> {
+        let mut state = self.state.lock();
+        (state.next_epoch == self.next_epoch).then(|| act(&mut state.partitions))
+    }
+}
+
+#[derive(Debug)]
 pub enum Kind {
     /// All partitions, without a session.
     Sessionless,
     /// All partitions, and a new session.
     Full,
     /// Changes since the last response of a session.
-    Incremental {
-        id: i32,
-        /// Its epoch after this request.
-        next_epoch: i32,
-    },
+    Incremental(Increment),
 }
 
 impl Kind {
     /// The session that continues after a response without any partition; 0 if there is none.
-    pub(super) fn session_id(self) -> i32 {
+    pub(super) fn session_id(&self) -> i32 {
         match self {
             Self::Sessionless | Self::Full => 0,
-            Self::Incremental { id, .. } => id,
+            Self::Incremental(increment) => increment.id,
         }
     }
 }
@@ -131,7 +133,7 @@ impl FetchSessions {
         self.len() == 0
     }
 
-    /// The partitions to read, with the state of the session applied.
+    /// Applies a request to its session. Returns the partitions to read, unless the session knows them.
     ///
     /// # Errors
     /// FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or FETCH_SESSION_TOPIC_ID_ERROR:
@@ -162,27 +164,28 @@ impl FetchSessions {
         let cache = &mut *cache;
         let session = cache.sessions.get_mut(&id).filter(|session| session.tenant == *tenant);
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        if session.next_epoch != epoch {
+        let mut state = session.state.lock();
+        if state.next_epoch != epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
         if session.by_id != by_id {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
         session.last_used = now;
-        session.next_epoch = following(epoch);
-        let before = session.partitions.len();
+        state.next_epoch = following(epoch);
         let held = cache.by_tenant.get_mut(tenant).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let room = share(tenant, PARTITIONS_MAX).saturating_sub(held.partitions);
-        session.update(request, by_id, room.min(PARTITIONS_MAX.saturating_sub(cache.partitions)));
-        cache.partitions = cache.partitions - before + session.partitions.len();
-        held.partitions = held.partitions - before + session.partitions.len();
-        let next_epoch = session.next_epoch;
-        let all = session.partitions.iter().map(|c| c.wanted.clone()).collect();
-        Ok((Kind::Incremental { id, next_epoch }, all))
+        let room = room.min(PARTITIONS_MAX.saturating_sub(cache.partitions));
+        state.partitions.update(request, by_id, room);
+        let before = std::mem::replace(&mut session.partitions, state.partitions.len());
+        cache.partitions = cache.partitions - before + session.partitions;
+        held.partitions = held.partitions - before + session.partitions;
+        let (next_epoch, state) = (state.next_epoch, Arc::clone(&session.state));
+        Ok((Kind::Incremental(Increment { id, next_epoch, state }), Vec::new()))
     }
 
     /// The session id of the response. Removes unchanged partitions from the `results` of an incremental
-    /// fetch, which are in the order of [`begin`](Self::begin).
+    /// fetch.
     pub fn finish(
         &self,
         tenant: &Tenant,
@@ -194,14 +197,9 @@ impl FetchSessions {
         match kind {
             Kind::Sessionless => 0,
             Kind::Full => self.open(tenant, by_id, results, now),
-            Kind::Incremental { id, next_epoch } => {
-                let mut cache = self.cache.lock();
-                let session = cache.sessions.get_mut(&id);
-                // Another connection has used the session in between.
-                if let Some(session) = session.filter(|s| s.next_epoch == next_epoch) {
-                    session.keep_news(results);
-                }
-                id
+            Kind::Incremental(increment) => {
+                increment.with_partitions(|partitions| partitions.keep_news(results));
+                increment.id
             }
         }
     }
@@ -228,24 +226,22 @@ impl FetchSessions {
                 break id;
             }
         };
-        let mut names = Names::default();
-        let partitions = results.iter().map(|(wanted, data)| {
-            let mut cached = Cached::new(names.keep(wanted.clone()));
-            cached.is_news(data);
-            cached
-        });
+        let partitions = SessionPartitions::new(results);
         let session = Session {
             tenant: tenant.clone(),
-            next_epoch: following(INITIAL_EPOCH),
             by_id,
             created: now,
             last_used: now,
-            partitions: partitions.collect(),
+            partitions: partitions.len(),
+            state: Arc::new(Mutex::new(SessionState {
+                next_epoch: following(INITIAL_EPOCH),
+                partitions,
+            })),
         };
-        cache.partitions += session.partitions.len();
+        cache.partitions += session.partitions;
         let held = cache.by_tenant.entry(tenant.clone()).or_default();
         held.sessions += 1;
-        held.partitions += session.partitions.len();
+        held.partitions += session.partitions;
         cache.sessions.insert(id, session);
         id
     }
@@ -254,10 +250,10 @@ impl FetchSessions {
 impl Cache {
     fn remove(&mut self, id: i32) {
         let Some(session) = self.sessions.remove(&id) else { return };
-        self.partitions -= session.partitions.len();
+        self.partitions -= session.partitions;
         if let Some(held) = self.by_tenant.get_mut(&session.tenant) {
             held.sessions -= 1;
-            held.partitions -= session.partitions.len();
+            held.partitions -= session.partitions;
             if held.sessions == 0 {
                 self.by_tenant.remove(&session.tenant);
             }
@@ -292,8 +288,8 @@ impl Cache {
         let idle = idle.min_by_key(|(_, s)| s.last_used).map(|(id, _)| *id);
         let smaller = || {
             let lived = candidates().filter(|(_, s)| old(s.created));
-            let smaller = lived.filter(|(_, s)| s.partitions.len() < partitions);
-            smaller.min_by_key(|(_, s)| s.partitions.len()).map(|(id, _)| *id)
+            let smaller = lived.filter(|(_, s)| s.partitions < partitions);
+            smaller.min_by_key(|(_, s)| s.partitions).map(|(id, _)| *id)
         };
         if let Some(id) = idle.or_else(smaller) {
             self.remove(id);
@@ -302,157 +298,8 @@ impl Cache {
     }
 }
 
-impl Session {
-    /// Applies additions, changes and removals of a request; adds at most `room` partitions.
-    fn update(&mut self, request: &FetchRequest, by_id: bool, room: usize) {
-        if request.topics.is_empty() && request.forgotten_topics_data.is_empty() {
-            return;
-        }
-        let mut at: HashMap<(TopicRef, i32), usize> = HashMap::new();
-        for (index, cached) in self.partitions.iter().enumerate() {
-            at.insert((cached.wanted.topic.clone(), cached.wanted.partition), index);
-        }
-        let most = self.partitions.len() + room;
-        let mut names = Names::default();
-        for wanted in wanted(request, by_id) {
-            match at.get(&(wanted.topic.clone(), wanted.partition)) {
-                Some(index) => self.partitions[*index].change(wanted),
-                None if self.partitions.len() < most && wanted.topic.is_possible() => {
-                    let wanted = names.keep(wanted);
-                    let key = (wanted.topic.clone(), wanted.partition);
-                    at.insert(key, self.partitions.len());
-                    self.partitions.push(Cached::new(wanted));
-                }
-                None => {}
-            }
-        }
-        let mut forgotten = std::collections::HashSet::new();
-        for topic in &request.forgotten_topics_data {
-            let topic_ref = topic_ref(by_id, &topic.topic, topic.topic_id);
-            for partition in &topic.partitions {
-                forgotten.insert((topic_ref.clone(), *partition));
-            }
-        }
-        if !forgotten.is_empty() {
-            self.partitions
-                .retain(|c| !forgotten.contains(&(c.wanted.topic.clone(), c.wanted.partition)));
-        }
-    }
-
-    /// Keeps only changes in `results`, and moves partitions with records after the others, so that
-    /// none is starved.
-    fn keep_news(&mut self, results: &mut Vec<(Wanted, PartitionData)>) {
-        let mut at = 0;
-        let mut had_data = Vec::new();
-        let cached = &mut self.partitions;
-        results.retain(|(wanted, data)| {
-            let index = at;
-            at += 1;
-            let Some(cached) = cached.get_mut(index) else {
-                return true;
-            };
-            debug_assert_eq!(cached.wanted, *wanted);
-            if has_records(data) {
-                had_data.push(index);
-            }
-            cached.is_news(data)
-        });
-        if !had_data.is_empty() && had_data.len() < self.partitions.len() {
-            let mut index = 0;
-            let mut moved = had_data.iter().peekable();
-            let (behind, front): (Vec<_>, Vec<_>) =
-                std::mem::take(&mut self.partitions).into_iter().partition(|_| {
-                    let moves = moved.next_if_eq(&&index).is_some();
-                    index += 1;
-                    moves
-                });
-            self.partitions = front;
-            self.partitions.extend(behind);
-        }
-    }
-}
-
-/// Copies names out of the request's frame, so that the session does not hold it: one copy for adjacent
-/// partitions of a topic.
-#[derive(Default)]
-struct Names {
-    last: Option<StrBytes>,
-}
-
-impl Names {
-    fn keep(&mut self, wanted: Wanted) -> Wanted {
-        let topic = match wanted.topic {
-            TopicRef::Name(name) => {
-                let known = self.last.take().filter(|last| *last == name);
-                let kept = known.unwrap_or_else(|| name.detached());
-                self.last = Some(kept.clone());
-                TopicRef::Name(kept)
-            }
-            id => id,
-        };
-        Wanted { topic, ..wanted }
-    }
-}
-
-impl Cached {
-    fn new(wanted: Wanted) -> Self {
-        Self { wanted, high_watermark: -1, log_start_offset: -1 }
-    }
-
-    /// Applies new positions of a known partition. The name stays, because the new one is a slice of the
-    /// request's frame.
-    fn change(&mut self, wanted: Wanted) {
-        let topic = self.wanted.topic.clone();
-        self.wanted = Wanted { topic, ..wanted };
-    }
-
-    /// Whether the response must include the partition; records that it did.
-    fn is_news(&mut self, data: &PartitionData) -> bool {
-        let moved = self.high_watermark != data.high_watermark
-            || self.log_start_offset != data.log_start_offset;
-        self.high_watermark = data.high_watermark;
-        self.log_start_offset = data.log_start_offset;
-        if data.error_code != 0 {
-            // A recovered partition counts as changed.
-            self.high_watermark = -1;
-            return true;
-        }
-        moved
-            || has_records(data)
-            || data.preferred_read_replica != -1
-            || data.diverging_epoch.epoch != -1
-    }
-}
-
-fn has_records(data: &PartitionData) -> bool {
-    data.records.as_ref().is_some_and(|r| !r.is_empty())
-}
-
 fn following(epoch: i32) -> i32 {
     if epoch == i32::MAX { 1 } else { epoch + 1 }
-}
-
-fn topic_ref(by_id: bool, name: &StrBytes, id: Uuid) -> TopicRef {
-    if by_id { TopicRef::Id(id) } else { TopicRef::Name(name.clone()) }
-}
-
-fn wanted(request: &FetchRequest, by_id: bool) -> Vec<Wanted> {
-    let count = request.topics.iter().map(|t| t.partitions.len()).sum();
-    let mut all = Vec::with_capacity(count);
-    for topic in &request.topics {
-        let topic_ref = topic_ref(by_id, &topic.topic, topic.topic_id);
-        for partition in &topic.partitions {
-            all.push(Wanted {
-                topic: topic_ref.clone(),
-                partition: partition.partition,
-                current_leader_epoch: partition.current_leader_epoch.max(-1),
-                fetch_offset: partition.fetch_offset,
-                last_fetched_epoch: partition.last_fetched_epoch,
-                max_bytes: partition.partition_max_bytes,
-            });
-        }
-    }
-    all
 }
 
 #[cfg(test)]

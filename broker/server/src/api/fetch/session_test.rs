@@ -2,7 +2,7 @@
 //! log.
 
 use bytes::Bytes;
-use strandline_protocol::codec::Records;
+use strandline_protocol::codec::{Records, StrBytes};
 use strandline_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use strandline_security::TOPIC_NAME_LENGTH_MAX;
 
@@ -40,6 +40,13 @@ fn at(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
+/// All partitions that a request reads, as after a change of the topology.
+fn all((kind, wanted): &(Kind, Vec<Wanted>)) -> Vec<Wanted> {
+    let Kind::Incremental(session) = kind else { return wanted.clone() };
+    let index = session.next_epoch.unsigned_abs().into();
+    session.with_partitions(|partitions| partitions.due(&Arc::default(), at(0), index).0).unwrap()
+}
+
 /// Sends a request; returns the session id and the partitions in the response.
 fn fetch(
     sessions: &FetchSessions,
@@ -47,7 +54,8 @@ fn fetch(
     answer: impl Fn(&Wanted) -> PartitionData,
     now: Duration,
 ) -> Result<(i32, Vec<i32>), ErrorCode> {
-    let (kind, wanted) = sessions.begin(&Tenant::default(), request, V, now)?;
+    let begun = sessions.begin(&Tenant::default(), request, V, now)?;
+    let (wanted, kind) = (all(&begun), begun.0);
     let with_data = |w: Wanted| {
         let data = answer(&w);
         (w, data)
@@ -86,7 +94,7 @@ fn partitions_with_records_go_behind_the_others() {
         fetch(&sessions, &request(0, 0, &[(0, 5), (1, 5), (2, 5)]), quiet, at(1)).unwrap();
     let busy = |w: &Wanted| data(5, if w.partition == 0 { b"x" } else { b"" });
     fetch(&sessions, &request(id, 1, &[]), busy, at(1)).unwrap();
-    let (_, wanted) = sessions.begin(&Tenant::default(), &request(id, 2, &[]), V, at(1)).unwrap();
+    let wanted = all(&sessions.begin(&Tenant::default(), &request(id, 2, &[]), V, at(1)).unwrap());
     let order: Vec<i32> = wanted.iter().map(|w| w.partition).collect();
     assert_eq!(order, [1, 2, 0]);
 }
@@ -102,7 +110,7 @@ fn partitions_are_added_changed_and_forgotten() {
         partitions: vec![0, 7],
         ..ForgottenTopic::default()
     }];
-    let (_, wanted) = sessions.begin(&Tenant::default(), &change, V, at(1)).unwrap();
+    let wanted = all(&sessions.begin(&Tenant::default(), &change, V, at(1)).unwrap());
     let got: Vec<_> = wanted.iter().map(|w| (w.partition, w.fetch_offset)).collect();
     assert_eq!(got, [(1, 9), (3, 0)]);
 }
