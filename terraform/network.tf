@@ -3,6 +3,12 @@ resource "aws_security_group" "broker" {
   description = "Brokers of the Strandline cluster ${var.name}"
   vpc_id      = local.vpc_id
   tags        = merge(var.tags, { Name = var.name })
+
+  # The VPC is unknown in a plan that also creates a subnet. Terraform would then replace the group,
+  # and begin by removing the rules of the running brokers.
+  lifecycle {
+    ignore_changes = [vpc_id]
+  }
 }
 
 resource "aws_vpc_security_group_ingress_rule" "clients" {
@@ -76,6 +82,17 @@ resource "aws_vpc_security_group_ingress_rule" "monitoring" {
   to_port                      = 9644
 }
 
+resource "aws_vpc_security_group_ingress_rule" "ssh" {
+  for_each = var.ssh_security_groups
+
+  security_group_id            = aws_security_group.broker.id
+  description                  = "SSH"
+  referenced_security_group_id = each.value
+  ip_protocol                  = "tcp"
+  from_port                    = 22
+  to_port                      = 22
+}
+
 resource "aws_vpc_security_group_egress_rule" "all" {
   security_group_id = aws_security_group.broker.id
   description       = "Bucket, packages, other brokers"
@@ -90,6 +107,11 @@ resource "aws_route53_zone" "cluster" {
 
   vpc {
     vpc_id = local.vpc_id
+  }
+
+  # As for the security group.
+  lifecycle {
+    ignore_changes = [vpc]
   }
 }
 

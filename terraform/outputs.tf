@@ -32,3 +32,8 @@ output "security_group" {
   description = "Security group of the brokers."
   value       = aws_security_group.broker.id
 }
+
+output "role" {
+  description = "The brokers' IAM role, for further policies and for the policy of a KMS key."
+  value       = { name = aws_iam_role.broker.name, arn = aws_iam_role.broker.arn }
+}

@@ -1,14 +1,19 @@
-# Sets up a broker, as root, at the first boot. Terraform puts the variables above it:
+# Sets up a broker, as root, at the first boot. Terraform installs disk.sh, and puts these variables above it:
 #
 #   PACKAGE_URL, PACKAGE_SHA256   the Debian package
-#   DISK                          the local disk; a pattern, of which the first match is taken
+#   DISK, DRIVES                  a pattern for the local drives, and their number
+#   COMMAND_CONFIG                client properties for a secured cluster, or nothing
 #   SETTINGS                      lines of strandline.toml
 #   DRAINED                       the name that exists once the broker is to leave the cluster
 set -eu
 
-command -v curl >/dev/null || { apt-get update && apt-get install --yes curl; }
+# Automatic upgrades may hold dpkg's lock at the first boot.
+apt_install() { DEBIAN_FRONTEND=noninteractive apt-get install --yes -o DPkg::Lock::Timeout=600 "$@"; }
+require() { command -v "$1" >/dev/null || { apt-get update && apt_install --no-install-recommends "$1"; }; }
+require curl
+[ "$DRIVES" -eq 1 ] || require mdadm
 
-# A local disk is empty after each stop of its instance. So at each boot: format it if it is, and mount it.
+chmod 755 /usr/local/sbin/strandline-disk
 cat >/etc/systemd/system/strandline-disk.service <<END
 [Unit]
 Description=Local disk of the Strandline broker
@@ -17,7 +22,7 @@ Before=strandline.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStart=/bin/sh -ec 'set -- $DISK; blkid "\$\$1" || mkfs.ext4 -q -m 0 "\$\$1"; mkdir -p /var/lib/strandline; mount -o noatime "\$\$1" /var/lib/strandline'
+ExecStart=/usr/local/sbin/strandline-disk $DISK $DRIVES
 
 [Install]
 RequiredBy=strandline.service
@@ -30,6 +35,7 @@ mkdir -p /etc/strandline
     echo 'data.dir = "/var/lib/strandline"'
     printf '%s\n' "$SETTINGS"
 } >/etc/strandline/strandline.toml
+(umask 077 && printf '%s\n' "$COMMAND_CONFIG" >/etc/strandline/leave.properties)
 
 # Terraform marks a broker that is to go with a name in DNS. The broker gives its partitions to others, leaves the cluster
 # and ends the instance. It begins again if a step fails before the broker has stopped.
@@ -37,12 +43,16 @@ cat >/usr/local/sbin/strandline-leave <<'END'
 #!/bin/sh
 set -eu
 getent ahostsv4 "$1" >/dev/null || exit 0
-status=$(strandline cluster status)
+login=--command-config=/etc/strandline/leave.properties
+# The own admin port needs no login from root, unless it has TLS.
+set -- --admin 127.0.0.1:9644
+strandline cluster status "$@" >/dev/null || set -- "$@" $login
+status=$(strandline cluster status "$@")
 broker=$(echo "$status" | sed -n 's/^broker \([0-9]*\) of cluster .*/\1/p')
 others=$(echo "$status" | awk -v own="$broker" '$3 == "up" && $1 != own { print $2 }' | paste -s -d ,)
-strandline cluster drain "$broker"
+strandline cluster drain "$broker" "$@"
 systemctl stop strandline.service
-until strandline cluster remove "$broker" --bootstrap "$others"; do sleep 5; done
+until strandline cluster remove "$broker" --bootstrap "$others" $login; do sleep 5; done
 systemctl poweroff
 END
 chmod 755 /usr/local/sbin/strandline-leave
@@ -75,7 +85,7 @@ curl --fail --silent --show-error --location --retry 10 --retry-connrefused --ou
 echo "$PACKAGE_SHA256  $package" | sha256sum --check --quiet
 chmod 644 "$package"
 # Its configuration is there, so the package raises the limits of UDP buffers and starts the broker.
-apt-get install --yes "$package"
+apt_install "$package"
 rm "$package"
 # Returns when the broker serves clients, or fails. Nothing comes after it: systemd starts a broker that failed again.
 systemctl start strandline.service

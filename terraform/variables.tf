@@ -30,8 +30,14 @@ variable "protected" {
   default     = true
 }
 
+variable "unprotected" {
+  description = "Brokers that Terraform may terminate with all their data, such as one whose first boot has failed."
+  type        = set(string)
+  default     = []
+}
+
 variable "instance_type" {
-  description = "An instance type with one local NVMe disk, for example from the families i4i, i7i, i8g or im4gn."
+  description = "An instance type with local NVMe drives, for example from the families i4i, i7i, i8g or im4gn. Several drives are striped."
   type        = string
   default     = "i4i.large"
 }
@@ -56,6 +62,25 @@ variable "settings" {
   default     = {}
 }
 
+variable "command_config" {
+  description = "Client properties of a super user, with which a drained broker removes itself from a cluster that requires TLS or a login. Like the settings, they are part of the user data. Running brokers keep theirs."
+  type        = string
+  default     = null
+  sensitive   = true
+}
+
+variable "kms_key" {
+  description = "Your KMS key for new objects in the buckets, and for the root volumes of new brokers. It does not cover the local drives."
+  # An object, so that a plan knows that there is a key even if the same apply creates it.
+  type    = object({ arn = string })
+  default = null
+
+  validation {
+    condition     = alltrue([for key in var.kms_key[*] : can(regex("^arn:[^:]+:kms:[^:]+:[0-9]+:key/", key.arn))])
+    error_message = "Use the ARN of the key itself: an id or an alias grants nothing in an IAM policy."
+  }
+}
+
 variable "replication_bucket" {
   description = "Whether to create the second bucket, for topics with replication.path=store. The subnets need a gateway endpoint for S3. Running brokers keep their settings: see docs/operations/zones.md."
   type        = bool
@@ -76,6 +101,18 @@ variable "client_security_groups" {
 
 variable "monitoring_security_groups" {
   description = "Security groups whose members may read the metrics, keyed by a name of your choice. The same port controls the broker, so list only trusted groups."
+  type        = map(string)
+  default     = {}
+}
+
+variable "key_name" {
+  description = "The EC2 key pair for SSH. Running brokers keep their key, or stay without one."
+  type        = string
+  default     = null
+}
+
+variable "ssh_security_groups" {
+  description = "Security groups whose members may connect with SSH, keyed by a name of your choice."
   type        = map(string)
   default     = {}
 }

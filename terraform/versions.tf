@@ -3,8 +3,9 @@ terraform {
 
   required_providers {
     aws = {
-      source  = "hashicorp/aws"
-      version = ">= 6.0"
+      source = "hashicorp/aws"
+      # Earlier versions switch termination protection off, and then terminate the instance.
+      version = ">= 6.8"
     }
   }
 }

@@ -8,7 +8,13 @@ mock_provider "aws" {
     }
   }
   mock_data "aws_ec2_instance_type" {
-    defaults = { supported_architectures = ["x86_64"] }
+    defaults = {
+      supported_architectures = ["x86_64"]
+      instance_disks          = [{ count = 1, size = 468, type = "ssd" }]
+    }
+  }
+  mock_data "aws_ami_ids" {
+    defaults = { ids = ["ami-1"] }
   }
   mock_data "aws_region" {
     defaults = { region = "eu-central-1" }
@@ -18,7 +24,10 @@ mock_provider "aws" {
 variables {
   name    = "orders"
   brokers = { a1 = "subnet-a", b1 = "subnet-b", c1 = "subnet-c" }
-  package = { url = "https://example.com/strandline.deb", sha256 = "0" }
+  package = { url = "https://example.com/strandline_1.0.0_amd64.deb", sha256 = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" }
+
+  key_name            = "operators"
+  ssh_security_groups = { bastion = "sg-0123456789abcdef1" }
 }
 
 run "three_brokers" {
@@ -121,4 +130,98 @@ run "two_brokers_are_refused" {
     brokers = { a1 = "subnet-a", b1 = "subnet-b" }
   }
   expect_failures = [var.brokers]
+}
+
+run "operators_can_log_in" {
+  assert {
+    condition     = aws_instance.broker["a1"].key_name == "operators" && aws_vpc_security_group_ingress_rule.ssh["bastion"].from_port == 22
+    error_message = "the key or the port is missing"
+  }
+}
+
+run "no_way_in_is_a_warning" {
+  command = plan
+  variables {
+    ssh_security_groups = {}
+  }
+  expect_failures = [check.way_in]
+}
+
+run "tls_without_a_login_is_a_warning" {
+  command = plan
+  variables {
+    settings = { listeners = "SASL_SSL://:9092" }
+  }
+  expect_failures = [check.way_out]
+}
+
+run "a_short_checksum_is_a_warning" {
+  command = plan
+  variables {
+    package = { url = "https://example.com/strandline.deb", sha256 = "0" }
+  }
+  expect_failures = [check.checksum]
+}
+
+run "a_package_for_another_architecture_is_refused" {
+  command = plan
+  variables {
+    package = { url = "https://example.com/strandline_1.0.0_arm64.deb?signature=1", sha256 = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" }
+  }
+  expect_failures = [aws_instance.broker]
+}
+
+run "a_type_without_a_local_drive_is_refused" {
+  command = plan
+  override_data {
+    target = data.aws_ec2_instance_type.broker
+    values = { supported_architectures = ["x86_64"], instance_disks = [] }
+  }
+  expect_failures = [aws_instance.broker]
+}
+
+run "an_own_image_needs_none_from_debian" {
+  variables {
+    brokers = { a6 = "subnet-a" }
+    ami     = "ami-own"
+  }
+  override_data {
+    target = data.aws_ami_ids.debian
+    values = { ids = [] }
+  }
+  assert {
+    condition     = aws_instance.broker["a6"].ami == "ami-own"
+    error_message = "the broker has another image"
+  }
+}
+
+run "one_key_covers_buckets_and_root_volumes" {
+  variables {
+    brokers            = { a7 = "subnet-a" }
+    replication_bucket = true
+    kms_key            = { arn = "arn:aws:kms:eu-central-1:123456789012:key/1" }
+  }
+  assert {
+    condition     = aws_instance.broker["a7"].root_block_device[0].kms_key_id == var.kms_key.arn
+    error_message = "the root volume has another key"
+  }
+  assert {
+    condition = alltrue([
+      for name in ["history", "replication"] :
+      one(aws_s3_bucket_server_side_encryption_configuration.key[name].rule).apply_server_side_encryption_by_default[0].kms_master_key_id == var.kms_key.arn
+    ])
+    error_message = "a bucket has another key"
+  }
+  assert {
+    condition     = { for it in jsondecode(aws_iam_role_policy.encryption.policy).Statement : one(it.Action) => one(it.Resource) } == { "kms:Decrypt" = "*", "kms:GenerateDataKey" = var.kms_key.arn }
+    error_message = "brokers cannot use the key"
+  }
+}
+
+run "an_alias_is_refused" {
+  command = plan
+  variables {
+    kms_key = { arn = "arn:aws:kms:eu-central-1:123456789012:alias/orders" }
+  }
+  expect_failures = [var.kms_key]
 }

@@ -24,6 +24,18 @@ variable "prometheus_security_group" {
   type        = string
 }
 
+variable "key_name" {
+  description = "The EC2 key pair for SSH."
+  type        = string
+  default     = null
+}
+
+variable "ssh_security_groups" {
+  description = "Security groups of the operators' machines."
+  type        = map(string)
+  default     = {}
+}
+
 module "strandline" {
   source = "../.."
 
@@ -32,6 +44,8 @@ module "strandline" {
   package                    = var.package
   client_security_groups     = { applications = var.client_security_group }
   monitoring_security_groups = { prometheus = var.prometheus_security_group }
+  key_name                   = var.key_name
+  ssh_security_groups        = var.ssh_security_groups
 
   brokers = merge([
     for zone, subnet in var.subnets : { for number in range(1, 4) : "${zone}${number}" => subnet }

@@ -1,0 +1,26 @@
+# Choices that work today, and that an operator regrets later.
+
+check "way_in" {
+  assert {
+    condition     = var.key_name != null && length(var.ssh_security_groups) > 0
+    error_message = "Nobody can log in to the brokers to read their logs or to recover the cluster, unless your image provides for that. Set key_name and ssh_security_groups. A key cannot be added to a running broker."
+  }
+}
+
+check "way_out" {
+  assert {
+    condition = var.command_config != null || !anytrue([
+      can(regex("SSL|SASL", lookup(var.settings, "listeners", ""))),
+      can(regex("SSL|SASL", lookup(var.settings, "listener.security.protocol.map", ""))),
+      lookup(var.settings, "authorizer.class.name", "") != "",
+    ])
+    error_message = "The brokers require TLS or a login, so a drained broker cannot remove itself from the cluster. Set command_config."
+  }
+}
+
+check "checksum" {
+  assert {
+    condition     = can(regex("^[0-9a-fA-F]{64}$", var.package.sha256))
+    error_message = "package.sha256 does not have 64 hexadecimal digits, so new brokers will not start."
+  }
+}
