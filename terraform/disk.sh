@@ -52,6 +52,8 @@ if [ -z "$disk" ]; then
     else
         disk=$1
     fi
+    # mdadm does not always wait until udev has named the array.
+    [ -b "$disk" ] || udevadm settle
     found=$(content "$disk")
     [ -n "$found" ] || mkfs.ext4 -q -m 0 -L $name "$disk"
 fi
