@@ -59,6 +59,9 @@ const FOUND_CLUSTER_AFTER: Duration =
 /// In the data directory of a founder: the id of the cluster that it founds.
 const FOUNDING: &str = "founding";
 
+/// In the data directory until the broker has found its cluster: the authority that it tries to store.
+const CANDIDATE: &str = "candidate";
+
 /// For the wait for the founder.
 const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -146,6 +149,8 @@ impl Discovery {
                 join = self.addresses(founded.founder).await?;
             }
         }
+        // Most brokers have none.
+        let _ = std::fs::remove_dir_all(settings.data_dir().join(CANDIDATE));
         let own = open_certificates(settings)?;
         settings.assign(&NODE_ID, &own.node().to_string(), CLUSTER_JOIN.name);
         settings.assign(&CLUSTER_ID, &own.cluster_id().to_string(), CLUSTER_JOIN.name);
@@ -249,12 +254,17 @@ impl Discovery {
                 Some(id) => id.parse().map_err(|_| StartError::ClusterId)?,
                 None => random_id(),
             };
-            let authority = Authority::new(cluster_id)?;
+            // An earlier write may have succeeded, even if the store denies it for now.
+            let dir = settings.data_dir().join(CANDIDATE);
+            let authority =
+                Authority::open(&dir).or_else(|_| Authority::create(&dir, cluster_id))?;
             let founder = own_id(settings).unwrap_or(1);
             authority.issue(founder, &certificates_dir(settings))?;
-            begin_founding(settings, cluster_id)?;
+            begin_founding(settings, authority.cluster_id())?;
             // Another broker may be first.
-            self.create(AUTHORITY, record(founder, &authority)).await?;
+            if self.create(AUTHORITY, record(founder, &authority)).await? {
+                return Ok(Founded { founder, authority });
+            }
         }
     }
 

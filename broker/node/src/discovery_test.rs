@@ -185,12 +185,15 @@ struct Deficient {
     is_unconditional: bool,
     /// Writes that happen without an answer, before it answers.
     unanswered: AtomicU32,
+    /// Reads of existing objects that get a 404, as in S3 soon after versioning is enabled.
+    denied: AtomicU32,
 }
 
 impl Deficient {
-    fn discovery(is_unconditional: bool, unanswered: u32) -> Discovery {
+    fn discovery(is_unconditional: bool, unanswered: u32, denied: u32) -> Discovery {
         let store = InMemory::new();
-        let store = Self { store, is_unconditional, unanswered: AtomicU32::new(unanswered) };
+        let (unanswered, denied) = (unanswered.into(), denied.into());
+        let store = Self { store, is_unconditional, unanswered, denied };
         Discovery {
             url: "s3://test".to_owned(),
             store: Arc::new(store),
@@ -233,7 +236,14 @@ impl ObjectStore for Deficient {
     }
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
-        self.store.get_opts(location, options).await
+        let result = self.store.get_opts(location, options).await?;
+        match self.denied.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)) {
+            Ok(_) => Err(object_store::Error::NotFound {
+                path: location.to_string(),
+                source: "NoSuchKey".into(),
+            }),
+            Err(_) => Ok(result),
+        }
     }
 
     fn delete_stream(
@@ -259,7 +269,7 @@ impl ObjectStore for Deficient {
 #[tokio::test]
 async fn a_store_that_ignores_conditions_is_refused() {
     let dir = tempfile::tempdir().unwrap();
-    let discovery = Deficient::discovery(true, 0);
+    let discovery = Deficient::discovery(true, 0, 0);
     let error =
         discovery.join_cluster(&mut settings(dir.path(), 1, &[])).await.unwrap_err().to_string();
     assert!(error.contains("ignores If-None-Match"), "{error}");
@@ -271,9 +281,28 @@ async fn a_broker_waits_for_a_store_that_does_not_answer() {
     let dir = tempfile::tempdir().unwrap();
     for unanswered in 1..5 {
         let mut settings = settings(dir.path(), u16::try_from(unanswered).unwrap(), &[]);
-        Deficient::discovery(false, unanswered).join_cluster(&mut settings).await.unwrap();
+        Deficient::discovery(false, unanswered, 0).join_cluster(&mut settings).await.unwrap();
         assert!(has_log(&settings.data_dir().join("metadata")), "it founds the cluster");
     }
+}
+
+#[tokio::test]
+async fn a_founder_trusts_its_write_of_the_authority() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut settings = settings(dir.path(), 1, &[]);
+    Deficient::discovery(false, 0, u32::MAX).join_cluster(&mut settings).await.unwrap();
+    assert!(has_log(&settings.data_dir().join("metadata")), "it founds the cluster");
+    assert!(!settings.data_dir().join(CANDIDATE).exists());
+}
+
+#[tokio::test]
+async fn a_founder_keeps_its_authority_after_a_lost_answer_and_a_404() {
+    let dir = tempfile::tempdir().unwrap();
+    let (settings, discovery) = (settings(dir.path(), 1, &[]), Deficient::discovery(false, 1, 2));
+    assert!(discovery.founded(&settings).await.is_err());
+    let stored = discovery.founded(&settings).await.unwrap().authority;
+    assert!(stored.has_issued(&certificates_dir(&settings)));
+    assert!(is_founding(&settings, stored.cluster_id()));
 }
 
 #[test]

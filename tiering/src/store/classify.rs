@@ -10,10 +10,14 @@ use strandline_bucket::BucketError;
 
 use crate::error::{StoreFault, StoreFaultClass, TierError};
 
+pub(super) const NOT_READABLE_YET: &str = "the object is listed, but cannot be read yet, which is \
+    normal for 15 minutes after versioning is enabled";
+
 /// Error codes of the three clouds and client phrases, most specific first. The first that occurs in
 /// the chain decides.
 const PHRASES: &[(&str, StoreFaultClass)] = &[
     ("no credentials were found", StoreFaultClass::CredentialsMissing),
+    (NOT_READABLE_YET, StoreFaultClass::ServerError),
     ("NoSuchBucket", StoreFaultClass::BucketMissing),
     ("ContainerNotFound", StoreFaultClass::BucketMissing),
     ("InvalidObjectState", StoreFaultClass::Archived),
@@ -23,6 +27,7 @@ const PHRASES: &[(&str, StoreFaultClass)] = &[
     ("AuthenticationFailed", StoreFaultClass::CredentialsWrong),
     ("KMS.ThrottlingException", StoreFaultClass::SlowDown),
     ("<Code>KMS.", StoreFaultClass::EncryptionKey),
+    ("<Code>kms:", StoreFaultClass::EncryptionKey),
     ("kms:GenerateDataKey", StoreFaultClass::EncryptionKey),
     ("kms:Decrypt", StoreFaultClass::EncryptionKey),
     // A 409 of S3: another write of the key was in progress, and may have failed too.
@@ -104,11 +109,13 @@ pub(super) fn classify_bucket(operation: &'static str, key: &str, error: BucketE
 pub fn class_of(error: &StoreError) -> StoreFaultClass {
     let by_text = class_of_text(&chain_text(error));
     match error {
-        // "NoSuchBucket" also comes as NotFound.
-        StoreError::NotFound { .. } if by_text == Some(StoreFaultClass::BucketMissing) => {
-            StoreFaultClass::BucketMissing
-        }
-        StoreError::NotFound { .. } => StoreFaultClass::NotFound,
+        // A missing bucket also comes as NotFound, and so does a missing key of MinIO's KMS.
+        StoreError::NotFound { .. } => match by_text {
+            Some(class @ (StoreFaultClass::BucketMissing | StoreFaultClass::EncryptionKey)) => {
+                class
+            }
+            _ => StoreFaultClass::NotFound,
+        },
         // Every 409 comes as AlreadyExists.
         StoreError::AlreadyExists { .. } => match by_text {
             Some(class @ (StoreFaultClass::Archived | StoreFaultClass::ServerError)) => class,

@@ -13,6 +13,7 @@ use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 use strandline_bucket::{AzureContainer, GcsBucket, S3Bucket, Versions};
 use strandline_protocol::clock::Clock;
 
+use super::confirming::ConfirmingStore;
 use super::connections::Connector;
 use super::credentials::{ChainCredentials, load_config};
 use super::s3::S3Address;
@@ -31,7 +32,8 @@ pub(super) async fn bucket_store(
         Cloud::S3 { region } => {
             let address =
                 S3Address::resolve(location, region.as_deref(), options.profile.as_deref()).await;
-            Arc::new(s3_store(&address, options, clock).map_err(unusable(location))?)
+            let store = s3_store(&address, options, Arc::clone(&clock));
+            Arc::new(ConfirmingStore { inner: Arc::new(store.map_err(unusable(location))?), clock })
         }
         Cloud::Google => Arc::new(google_store(location, options)?.0),
         Cloud::Azure { account } => Arc::new(azure_store(location, account, options)?.0),

@@ -5,6 +5,7 @@
 //!                          InstrumentedStore   the scheduler; counts by operation and job
 //!                          DeadlineStore       a timeout on every request; repeats slow ones; measures the uplink
 //!                          MovingStore         the location that the metadata names; two during a move
+//!                          ConfirmingStore     only for S3: checks a 404 against a listing
 //!                          S3 | Google | Azure | LocalFileSystem (fsync) | InMemory
 //! ```
 //!
@@ -16,6 +17,7 @@ mod bucket_location;
 mod check;
 pub mod classify;
 mod clients;
+mod confirming;
 mod connections;
 pub(crate) mod copy;
 mod credential_cache;

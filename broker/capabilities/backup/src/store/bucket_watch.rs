@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use parking_lot::Mutex;
-use strandline_bucket::{Severity, Transition};
+use strandline_bucket::{Finding, Severity, Transition};
 use strandline_settings::Settings;
 use strandline_settings::own_settings::TIER_CHECK_INTERVAL;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
@@ -101,7 +101,30 @@ impl BucketWatch {
         let found = check_configuration(location, &self.transitions)
             .await
             .map_err(|error| error.to_string())?;
-        let problems = found.into_iter().filter(|finding| finding.severity == Severity::Problem);
-        Ok(problems.map(|finding| finding.message).collect())
+        problems(found)
+    }
+}
+
+/// A check that is only incomplete, for example because it was throttled, has failed and is repeated.
+fn problems(found: Vec<Finding>) -> Result<Vec<String>, String> {
+    let problems = found.into_iter().filter(|finding| finding.severity == Severity::Problem);
+    let (mut incomplete, real): (Vec<_>, Vec<_>) =
+        problems.partition(|finding| finding.code == "not-checked");
+    match incomplete.pop() {
+        Some(finding) if real.is_empty() => Err(finding.message),
+        _ => Ok(real.into_iter().map(|finding| finding.message).collect()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_throttled_check_is_no_problem_of_the_bucket() {
+        let throttled = Finding::problem("not-checked", "SlowDown");
+        assert_eq!(problems(vec![throttled.clone()]), Err("SlowDown".to_owned()));
+        let found = vec![throttled, Finding::problem("public", "it is public")];
+        assert_eq!(problems(found), Ok(vec!["it is public".to_owned()]));
     }
 }
