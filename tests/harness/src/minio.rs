@@ -26,6 +26,8 @@ pub struct Minio {
     dir: PathBuf,
     address: String,
     network: Option<String>,
+    /// The name of the only key of its KMS.
+    key: Option<&'static str>,
 }
 
 /// What it has counted so far.
@@ -69,8 +71,8 @@ impl Minio {
     fn start_at(dir: &Path, address: String, network: Option<String>) -> Result<Self> {
         let program = tools::minio()?;
         std::fs::create_dir_all(dir)?;
-        let process = launch(&program, dir, &address, network.as_deref())?;
-        Ok(Self { process, program, dir: dir.to_owned(), address, network })
+        let process = launch(&program, dir, &address, network.as_deref(), None)?;
+        Ok(Self { process, program, dir: dir.to_owned(), address, network, key: None })
     }
 
     /// `http://HOST:PORT`.
@@ -149,8 +151,19 @@ impl Minio {
     /// # Errors
     /// When it does not start.
     pub fn start_again(&mut self) -> Result<()> {
-        self.process = launch(&self.program, &self.dir, &self.address, self.network.as_deref())?;
+        self.process =
+            launch(&self.program, &self.dir, &self.address, self.network.as_deref(), self.key)?;
         Ok(())
+    }
+
+    /// Restarts it with a KMS whose only key has this name.
+    ///
+    /// # Errors
+    /// When it does not start.
+    pub fn restart_with_key(&mut self, name: &'static str) -> Result<()> {
+        self.key = Some(name);
+        self.kill()?;
+        self.start_again()
     }
 
     /// Stops it for a while without an end: requests are taken and not answered.
@@ -222,7 +235,13 @@ pub fn element<'a>(xml: &'a str, name: &str) -> Result<&'a str> {
     Ok(rest.with_context(|| format!("there is no {name} in {xml}"))?.0)
 }
 
-fn launch(program: &Path, dir: &Path, address: &str, network: Option<&str>) -> Result<Process> {
+fn launch(
+    program: &Path,
+    dir: &Path,
+    address: &str,
+    network: Option<&str>,
+    key: Option<&str>,
+) -> Result<Process> {
     let command = network.map_or_else(|| Cmd::new(program), |name| inside(name, program));
     let command = command
         .arg("server")
@@ -234,6 +253,9 @@ fn launch(program: &Path, dir: &Path, address: &str, network: Option<&str>) -> R
         .env("MINIO_PROMETHEUS_AUTH_TYPE", "public")
         .env("MINIO_BROWSER", "off")
         .env("MINIO_UPDATE", "off");
+    // 32 bytes in Base64.
+    let key = key.map(|name| format!("{name}:{}=", "A".repeat(43)));
+    let command = key.iter().fold(command, |it, key| it.env("MINIO_KMS_SECRET_KEY", key));
     let process = Process::start("MinIO", command)?;
     process.wait_for("its start", Duration::from_secs(60), |line| {
         line.contains("API:").then_some(())

@@ -65,6 +65,10 @@ pub enum Need {
     Deployment,
     /// Terraform and the real AWS provider.
     AwsProvider,
+    /// Those, and moto.
+    MockAws,
+    /// QEMU, and an image of Debian with cloud-init.
+    EmulatedMachine,
     /// Helm.
     Helm,
     /// What builds the images, runc and Docker Compose.
@@ -134,6 +138,8 @@ impl Need {
             Self::AwsProvider => {
                 tools::terraform().and_then(|_| tools::real_aws_provider()).map(drop)
             }
+            Self::MockAws => tools::mock_aws().map(drop),
+            Self::EmulatedMachine => tools::emulated_machine().map(drop),
             Self::Helm => tools::helm().map(drop),
             Self::Containers => tools::containers(),
             Self::Kubernetes => tools::control_plane(),

@@ -21,6 +21,7 @@ pub(crate) const SUITE: Suite = Suite {
         "clippy.toml",
         "packaging",
         "rustfmt.toml",
+        "terraform",
         "tests/console",
         "tests/containers",
         "tests/eslint.config.js",
@@ -31,11 +32,13 @@ pub(crate) const SUITE: Suite = Suite {
 /// The one script of the product.
 const SCRIPT: &str = "broker/capabilities/console/assets/console.js";
 
-const SHELL_SCRIPTS: [&str; 8] = [
+const SHELL_SCRIPTS: [&str; 10] = [
     ".ci/run",
     "tests/cargo",
     "tests/environment",
+    "tests/machine/image",
     "tests/run",
+    "terraform/disk.sh",
     "packaging/archive",
     "packaging/build",
     "packaging/testcontainers/launch",
@@ -67,6 +70,8 @@ fn run(run: &mut Run) -> Result<()> {
                 "tests/clients/registry",
                 "tests/clients/tables",
                 "tests/containers",
+                "tests/machine",
+                "tests/terraform",
             ])
             .dir(root())
             .output()

@@ -9,6 +9,7 @@ mod bucket;
 mod chaos;
 mod chart;
 mod clients;
+mod cloud_init;
 mod clouds;
 mod cluster;
 mod commits;
@@ -163,6 +164,7 @@ pub(crate) const SUITES: &[Suite] = &[
     stores::SUITE,
     deploy::SUITE,
     terraform::SUITE,
+    cloud_init::SUITE,
     chart::SUITE,
     containers::SUITE,
     kubernetes::SUITE,

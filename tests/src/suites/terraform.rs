@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
@@ -10,16 +11,15 @@ use strandline_harness::command::Cmd;
 use strandline_harness::machine::HUB;
 use strandline_harness::{tools, workspace};
 
-use super::deploy::cluster::Site;
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "terraform",
-    about: "the Terraform module is validated and tested with the real AWS provider and mocked calls",
+    about: "the Terraform module with the real AWS provider: tests, and an upgrade on a mock of AWS",
     when: When::Full,
     class: Class::Cpu,
-    budget_seconds: 180,
-    needs: &[Need::Root, Need::AwsProvider],
+    budget_seconds: 600,
+    needs: &[Need::Root, Need::Git, Need::MockAws],
     inputs: &["terraform"],
     run: with_real_provider,
 };
@@ -36,13 +36,13 @@ pub(super) struct Instance {
 }
 
 /// A copy of the module, and where its provider comes from.
-struct Module {
+pub(super) struct Module {
     dir: PathBuf,
     config: PathBuf,
 }
 
 impl Module {
-    fn copy(run: &Run, mirror: &Path) -> Result<Self> {
+    pub(super) fn copy(run: &Run, mirror: &Path) -> Result<Self> {
         let (dir, config) = (run.dir().join("terraform"), run.dir().join("terraform.rc"));
         let sources = workspace::root().join("terraform");
         Cmd::new("cp").arg("--recursive").args([&sources, &dir]).output()?;
@@ -75,22 +75,51 @@ impl Module {
         run.check("an unknown argument", found.then_some(()).context("it was accepted"));
         Ok(std::fs::remove_file(file)?)
     }
+
+    /// The instances that install `package` from `url`. `run` is the body of a test's block `run`.
+    pub(super) fn render(&self, package: &Path, url: &str, run: &str) -> Result<Vec<Instance>> {
+        let tests = std::fs::read_to_string(self.dir.join("tests/module.tftest.hcl"))?;
+        let mocks = tests.split("variables {").next().context("mocks come first")?;
+        let sum = Cmd::new("sha256sum").arg(package).output()?;
+        let sum = sum.split(' ').next().unwrap_or_default();
+        let test = format!(
+            r#"{mocks}variables {{
+  name     = "test"
+  brokers  = {{ a1 = "subnet-a", b1 = "subnet-b", c1 = "subnet-c" }}
+  package  = {{ url = "{url}", sha256 = "{sum}" }}
+  key_name = "tests"
+  client_security_groups     = {{ tests = "{OF_HUB}" }}
+  monitoring_security_groups = {{ tests = "{OF_HUB}" }}
+  ssh_security_groups        = {{ tests = "{OF_HUB}" }}
+}}
+run "render" {{
+{run}
+}}
+"#
+        );
+        std::fs::write(self.dir.join("tests/render.tftest.hcl"), test)?;
+        self.terraform("")?.args(["init", "-input=false"]).output()?;
+        let test = ["test", "-json", "-verbose", "-filter=tests/render.tftest.hcl"];
+        instances(&self.terraform("")?.args(test).output()?)
+    }
 }
 
 fn with_real_provider(run: &mut Run) -> Result<()> {
-    Module::copy(run, &tools::real_aws_provider()?)?.validate_and_test(run)
+    Module::copy(run, &tools::real_aws_provider()?)?.validate_and_test(run)?;
+    let steps = tools::mock_aws()?.dir(run.dir()).timeout(Duration::from_secs(1_800));
+    run.check("the released module is upgraded on a mock of AWS", steps.output().map(drop));
+    Ok(())
 }
 
-/// Checks the module with a stand-in for the provider, and returns its instances, with the package
-/// and the bucket of `site`.
-pub(super) fn check(run: &mut Run, site: &Site) -> Result<Vec<Instance>> {
+/// Checks the module with a stand-in for the provider.
+pub(super) fn check(run: &mut Run) -> Result<Module> {
     let mirror = run.dir().join("mirror");
     let module = Module::copy(run, &mirror)?;
     tools::aws_provider(&mirror, &resources(&module.dir)?)?;
     let format = module.terraform("")?.args(["fmt", "-check", "-diff", "-recursive"]);
     run.check("terraform fmt", format.output().map(drop));
     module.validate_and_test(run)?;
-    render(site, &module.dir, module.terraform("")?)
+    Ok(module)
 }
 
 /// The AWS resources and data sources in the files of `module`.
@@ -105,27 +134,8 @@ fn resources(module: &Path) -> Result<Vec<String>> {
     Ok(names.into_iter().collect())
 }
 
-fn render(site: &Site, module: &Path, terraform: Cmd) -> Result<Vec<Instance>> {
-    let tests = std::fs::read_to_string(module.join("tests/module.tftest.hcl"))?;
-    let mocks = tests.split("variables {").next().context("mocks come first")?;
-    let sum = Cmd::new("sha256sum").arg(site.package()).output()?;
-    let (url, store, end) = (site.package_url(), site.store("terraform"), site.parameters());
-    let sum = sum.split(' ').next().unwrap_or_default();
-    let variables = format!(
-        r#"variables {{
-  name     = "test"
-  brokers  = {{ a1 = "subnet-a", b1 = "subnet-b", c1 = "subnet-c" }}
-  package  = {{ url = "{url}", sha256 = "{sum}" }}
-  settings = {{ "cluster.join" = "{store}cluster{end}", "tier.url" = "{store}tier{end}" }}
-  client_security_groups     = {{ tests = "{OF_HUB}" }}
-  monitoring_security_groups = {{ tests = "{OF_HUB}" }}
-}}
-run "render" {{}}
-"#
-    );
-    std::fs::write(module.join("tests/render.tftest.hcl"), format!("{mocks}{variables}"))?;
-    let filter = "-filter=tests/render.tftest.hcl";
-    let lines = terraform.args(["test", "-json", "-verbose", filter]).output()?;
+/// The instances in the output of `terraform test`.
+fn instances(lines: &str) -> Result<Vec<Instance>> {
     let lines = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let state = lines.into_iter().find(|line| line["type"] == "test_state");
     let state = state.context("terraform shows no state")?;

@@ -34,8 +34,8 @@ pub use maven::{
     oldest_kafka_jars,
 };
 pub use operations::{
-    aws_provider, curl, deployment, ip, minio_client, prometheus, real_aws_provider, seaweedfs,
-    terraform,
+    aws_provider, curl, deployment, emulated_machine, ip, minio_client, mock_aws, prometheus,
+    real_aws_provider, seaweedfs, terraform,
 };
 pub use portability::{actionlint, check_for_macos, image_builder};
 pub use previous::{PREVIOUS_LEVEL, mixed_program, previous_program};

@@ -1,11 +1,12 @@
 //! What packages, checks and watches a cluster.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 
 use super::install::{download, folder};
-use super::{conda, debian, python, versions};
+use super::{conda, debian, previous, python, scripts, versions};
 use crate::command::Cmd;
 use crate::workspace;
 
@@ -86,6 +87,43 @@ pub fn terraform() -> Result<PathBuf> {
 /// When it cannot be installed, or there is no `micromamba`.
 pub fn real_aws_provider() -> Result<PathBuf> {
     Ok(conda::environment("terraform-provider-aws", &[])?.join("plugins"))
+}
+
+/// The program `tests/terraform/mock_aws.py`, without a network.
+///
+/// # Errors
+/// When its tools cannot be installed.
+pub fn mock_aws() -> Result<Cmd> {
+    let (root, python) = (workspace::root(), scripts::environment("moto")?.join("bin/python"));
+    let command = Cmd::new("unshare").arg("--net").arg(python).arg("-B");
+    let command = command.arg(root.join("tests/terraform/mock_aws.py")).arg(ip()?);
+    Ok(command.args([terraform()?, real_aws_provider()?]).arg(previous::COMMIT))
+}
+
+/// The program `tests/machine/ec2.py` with its image, without a network. It takes user data and a
+/// package.
+///
+/// # Errors
+/// When its tools cannot be installed, or the image cannot be built.
+pub fn emulated_machine() -> Result<Cmd> {
+    let programs = [
+        ("qemu-system-x86_64", "qemu"),
+        ("ssh", "ssh"),
+        ("mmdebstrap", "mmdebstrap"),
+        ("mkfs.ext4", "e2fsprogs"),
+        ("umoci", "umoci"),
+        ("strip", "binutils"),
+    ];
+    for (program, pin) in programs {
+        debian::program(program, pin)?;
+    }
+    let sources = workspace::root().join("tests/machine");
+    let image = folder("debian-13", &std::fs::read_to_string(sources.join("image"))?, |folder| {
+        let build = Cmd::new("unshare").arg("--mount").arg(sources.join("image")).arg(folder);
+        build.timeout(Duration::from_secs(1_800)).output().map(drop)
+    })?;
+    let command = Cmd::new("unshare").arg("--net").arg(debian::program("python3", "python")?);
+    Ok(command.arg("-B").args([sources.join("ec2.py"), ip()?, image]))
 }
 
 /// Makes a mirror for `terraform init` in `mirror`: it has a provider that knows the arguments of the AWS provider's

@@ -9,7 +9,7 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-const COMMIT: &str = "5d173fc044631e1b3f43264233e630f26f71db5d";
+pub(super) const COMMIT: &str = "5d173fc044631e1b3f43264233e630f26f71db5d";
 
 /// The highest level that it supports.
 pub const PREVIOUS_LEVEL: i32 = 8;

@@ -1,6 +1,8 @@
 //! `bucket`: a bucket with versions, from which deleted and overwritten objects are recovered.
 
 mod cost;
+mod key;
+mod new_bucket;
 mod recovery;
 pub(super) mod site;
 
@@ -17,7 +19,7 @@ pub(crate) const SUITE: Suite = Suite {
     when: When::Always,
     class: Class::Waiting,
     budget_seconds: 90,
-    needs: &[Need::Minio],
+    needs: &[Need::Minio, Need::Python],
     inputs: &[],
     run,
 };
@@ -32,6 +34,9 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("a later cluster loses the prefix only on request", recovery::reused(dir, minio));
     run.check("the cost is that of all versions, and tails leave none", cost::run(dir, minio));
     run.check("a record from the future leaves the local disk", cost::future_record(dir, minio));
+    run.check("false 404s raise no alarm", new_bucket::run(dir, minio));
+    let with_kms = start_minio(run, "kms")?;
+    run.check("a KMS key that is missing for a while", key::run(dir, with_kms));
     Ok(())
 }
 

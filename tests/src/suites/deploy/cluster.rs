@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use strandline_harness::machine::{HUB, Machine, Network};
 use strandline_harness::minio::Minio;
 use strandline_harness::process::Process;
@@ -11,13 +12,10 @@ use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
 
 use super::packages::Packages;
-use crate::suites::terraform::Instance;
+use crate::suites::terraform::{Instance, Module};
 
 const BUCKET: &str = "strandline";
 const MACHINES: u8 = 3;
-
-/// Number of the first machine that is set up by Terraform's script.
-const FIRST_SCRIPTED: u8 = 11;
 
 /// Longest wait for something that takes moments.
 pub(in crate::suites) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -117,11 +115,26 @@ impl Site {
         machine.run(script).output().map(drop)
     }
 
-    /// Boots a machine for each script and runs it there, as cloud-init does.
-    pub(in crate::suites) fn run_scripts(&self, scripts: &[Instance]) -> Result<Vec<Machine>> {
+    /// The instances that `module` makes for this site, with more `settings` and `variables`.
+    pub(super) fn render(
+        &self,
+        module: &Module,
+        cluster: &str,
+        mut settings: Value,
+        variables: &str,
+    ) -> Result<Vec<Instance>> {
+        let (store, end) = (self.store(cluster), self.parameters());
+        settings["cluster.join"] = format!("{store}cluster{end}").into();
+        settings["tier.url"] = format!("{store}tier{end}").into();
+        let run = format!("variables {{\nsettings = {settings}\n{variables}\n}}");
+        module.render(&self.package, &self.package_url(), &run)
+    }
+
+    /// Boots a machine for each script, from the number `first` on, and runs it as cloud-init does.
+    pub(super) fn run_scripts(&self, first: u8, scripts: &[Instance]) -> Result<Vec<Machine>> {
         ensure!(scripts.len() == usize::from(MACHINES), "{} scripts", scripts.len());
         let next = std::sync::atomic::AtomicUsize::new(0);
-        let machines = self.boot(FIRST_SCRIPTED, |machine| {
+        let machines = self.boot(first, |machine| {
             let script = &scripts[next.fetch_add(1, std::sync::atomic::Ordering::Relaxed)];
             run_script(machine, script)
         })?;
@@ -177,10 +190,12 @@ pub(in crate::suites) fn stop_and_start(machines: &[Machine]) -> Result<()> {
 /// A broker that Terraform has marked gives its partitions to another one, leaves the cluster and ends its machine.
 pub(in crate::suites) fn replace(
     site: &Site,
+    first: u8,
     machines: &mut Vec<Machine>,
     script: &Instance,
+    topic: &str,
 ) -> Result<()> {
-    machines.push(site.boot_one(FIRST_SCRIPTED + MACHINES, |machine| run_script(machine, script))?);
+    machines.push(site.boot_one(first + MACHINES, |machine| run_script(machine, script))?);
     let mut leaving = machines.remove(0);
     let mark = "sed -n 's/^ExecStart=.* //p' /etc/systemd/system/strandline-leave.service";
     leaving.run(&format!("echo 127.0.0.1 $({mark}) >>/etc/hosts")).output()?;
@@ -194,7 +209,7 @@ pub(in crate::suites) fn replace(
     let status = machines[0].run("strandline cluster status").output()?;
     ensure!(status.matches(" up ").count() == machines.len(), "{status}");
     ensure!(!status.contains(leaving.address()), "{status}");
-    check_replicas(&machines[0], "history")
+    check_replicas(&machines[0], topic)
 }
 
 /// Clients reach the schema registry, and a broker does not reach the admin port of another.

@@ -4,6 +4,7 @@
 pub(super) mod cluster;
 mod monitoring;
 pub(super) mod packages;
+mod rescue;
 
 use std::path::Path;
 
@@ -21,11 +22,14 @@ pub(crate) const SUITE: Suite = Suite {
     about: "packages, three machines by hand and by Terraform's script, upgrade, monitoring",
     when: When::Changed,
     class: Class::Waiting,
-    budget_seconds: 240,
+    budget_seconds: 360,
     needs: &[Need::Root, Need::Git, Need::Minio, Need::Deployment],
     inputs: &["docs/operations", "packaging", "terraform"],
     run,
 };
+
+/// Number of the first machine that is set up by Terraform's script.
+const FIRST_SCRIPTED: u8 = 11;
 
 fn run(run: &mut Run) -> Result<()> {
     let packages = Packages::build(&run.dir().join("packages"), run.is_full())?;
@@ -33,19 +37,26 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("systemd unit", packages::check_unit());
     run.check("alert rules", monitoring::check_rules());
     let site = Site::open(run.dir(), &packages)?;
-    let rendered = terraform::check(run, &site)?;
+    let module = terraform::check(run)?;
+    let rendered = site.render(&module, "terraform", serde_json::json!({}), "")?;
     if let Some(machines) = run.attempt("three brokers by the README", by_hand(&site)) {
         run.check("upgrade", cluster::upgrade(&site, &machines, &packages));
         run.check("stop and start", cluster::stop_and_start(&machines));
     }
-    let machines = run.attempt("three brokers by Terraform's script", site.run_scripts(&rendered));
+    let machines = run.attempt(
+        "three brokers by Terraform's script",
+        site.run_scripts(FIRST_SCRIPTED, &rendered),
+    );
     if let Some(mut machines) = machines {
         run.check("the security group", cluster::firewall(&site, &machines));
         run.check("history in the bucket", cluster::tiering(&site, &machines));
         run.check("monitoring", monitoring::check(run.dir(), &site, &machines));
-        let replaced = cluster::replace(&site, &mut machines, &rendered[0]);
+        let replaced =
+            cluster::replace(&site, FIRST_SCRIPTED, &mut machines, &rendered[0], "history");
         run.check("a broker that Terraform replaces", replaced);
+        run.check("two of three instances are stopped", rescue::two_stopped(&machines));
     }
+    run.check("a secured broker is replaced", rescue::secured(run.dir(), &site, &module));
     Ok(())
 }
 
