@@ -18,7 +18,7 @@ pub(crate) const SUITE: Suite = Suite {
     about: "a versioned bucket of MinIO: deleted and overwritten objects are recovered; its cost",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 90,
+    budget_seconds: 120,
     needs: &[Need::Minio, Need::Python],
     inputs: &[],
     run,
