@@ -68,7 +68,7 @@ async fn a_tail_is_stored_if_only_its_response_is_lost() {
     let backup = fixture.tier.backup();
     let deliver = async {
         // The paused clock advances only when the request hangs.
-        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        tokio::time::sleep(Duration::from_millis(1)).await;
         store.deliver_hung_puts().await
     };
     let (put, delivered) =
