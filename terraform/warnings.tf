@@ -24,3 +24,17 @@ check "checksum" {
     error_message = "package.sha256 does not have 64 hexadecimal digits, so new brokers will not start."
   }
 }
+
+check "broker_names" {
+  assert {
+    condition     = length(setsubtract(setunion(var.drained, var.unprotected), keys(var.brokers))) == 0
+    error_message = "drained or unprotected has a name that brokers lacks, so it has no effect."
+  }
+}
+
+check "room_for_drains" {
+  assert {
+    condition     = length(setsubtract(keys(var.brokers), var.drained)) >= local.replicas
+    error_message = "Too few brokers remain for topics with ${local.replicas} replicas, so these drains may never end. Add brokers, or drain fewer at once."
+  }
+}

@@ -64,6 +64,30 @@ run "drained_brokers_know_it_and_stay_protected" {
   }
 }
 
+run "a_mistyped_name_is_a_warning" {
+  command = plan
+  variables {
+    drained = ["a9"]
+  }
+  expect_failures = [check.broker_names]
+}
+
+run "a_drain_without_room_is_a_warning" {
+  command = plan
+  variables {
+    drained = ["a1"]
+  }
+  expect_failures = [check.room_for_drains]
+}
+
+run "another_name_is_refused" {
+  command = plan
+  variables {
+    name = "payments"
+  }
+  expect_failures = [terraform_data.identity]
+}
+
 run "tags_of_any_form" {
   variables {
     tags = { "Cost Center" = "42", "acme/owner" = "data" }

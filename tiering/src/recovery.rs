@@ -47,6 +47,8 @@ pub struct RecoveryPlan {
     pub has_moved: bool,
     /// The keys that have no intact version.
     pub lost: Vec<String>,
+    /// Whether some versions count as damaged only because their encryption key is unavailable.
+    pub lacks_key: bool,
     /// The number of deleted objects that come back.
     pub deleted: u64,
     /// The number of overwritten objects that get their content back.

@@ -27,7 +27,8 @@ class Proxy(BaseHTTPRequestHandler):
         response = store.getresponse()
         status, headers, body = response.status, dict(response.getheaders()), response.read()
         store.close()
-        is_object = "?" not in self.path and "/" in self.path.strip("/")
+        path, _, query = self.path.partition("?")
+        is_object = (not query or query.startswith("versionId=")) and "/" in path.strip("/")
         if self.command in ("GET", "HEAD") and is_object and status in (200, 206):
             reads[self.path] += 1
             if reads[self.path] % 3:

@@ -1,6 +1,7 @@
 //! Reads versions, and tells ours from those that have overwritten them.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use object_store::path::Path;
@@ -17,7 +18,11 @@ use crate::object::Footer;
 const PIECE_BYTES: u64 = 4 << 20;
 
 /// The bytes of versions.
-pub(super) struct Contents<'a>(pub(super) &'a BackupStore);
+pub(super) struct Contents<'a> {
+    pub(super) backup: &'a BackupStore,
+    /// Set when a version is passed over because it needs a key.
+    pub(super) lacks_key: &'a AtomicBool,
+}
 
 impl Contents<'_> {
     /// The oldest version that matches its own checksums. That need not be the oldest of all, which
@@ -31,7 +36,7 @@ impl Contents<'_> {
         }
         for version in history.objects.iter().rev() {
             let is_intact = match self.is_intact(version).await {
-                Err(error) if needs_other_key(&error) => false,
+                Err(error) if self.needs_other_key(&error) => false,
                 checked => unless_corrupt(checked)? == Some(true),
             };
             if is_intact {
@@ -72,10 +77,10 @@ impl Contents<'_> {
     }
 
     async fn is_intact_tail(&self, of: &Version) -> Result<bool, TierError> {
-        let Some(tail) = self.0.version_of(of) else {
+        let Some(tail) = self.backup.version_of(of) else {
             return Ok(false);
         };
-        let ranges = self.0.tail_ranges(&tail).await?;
+        let ranges = self.backup.tail_ranges(&tail).await?;
         let stored = self.read(of, 0..of.bytes).await?;
         Ok(ranges.iter().all(|range| range.is_intact_in(&stored)))
     }
@@ -96,7 +101,7 @@ impl Contents<'_> {
 
     pub(super) async fn read(&self, of: &Version, range: Range<u64>) -> Result<Bytes, TierError> {
         let (key, version) = (Path::from(&*of.key), Some(of.id.clone()));
-        self.0.read(&BackupObject { key, version, ..Default::default() }, range).await
+        self.backup.read(&BackupObject { key, version, ..Default::default() }, range).await
     }
 
     /// Reads a version that may have replaced ours. Ransomware writes copies that only its own key
@@ -107,15 +112,18 @@ impl Contents<'_> {
         range: Range<u64>,
     ) -> Result<Bytes, TierError> {
         match self.read(of, range).await {
-            Err(error) if needs_other_key(&error) => Ok(Bytes::new()),
+            Err(error) if self.needs_other_key(&error) => Ok(Bytes::new()),
             read => read,
         }
     }
-}
 
-/// Whether a version needs a key that we do not have. S3 answers 400 for a customer's key.
-fn needs_other_key(error: &TierError) -> bool {
-    matches!(error.store_class(), Some(StoreFaultClass::EncryptionKey | StoreFaultClass::Other))
+    /// Whether a version needs a key that we do not have. S3 answers 400 for a customer's key.
+    fn needs_other_key(&self, error: &TierError) -> bool {
+        let class = error.store_class();
+        let needs = matches!(class, Some(StoreFaultClass::EncryptionKey | StoreFaultClass::Other));
+        self.lacks_key.fetch_or(needs, Ordering::Relaxed);
+        needs
+    }
 }
 
 pub(super) fn unless_corrupt<T>(read: Result<T, TierError>) -> Result<Option<T>, TierError> {

@@ -1,6 +1,7 @@
 //! Decides which version of each key a recovery brings back.
 
 use std::collections::HashSet;
+use std::sync::atomic::AtomicBool;
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::path::Path;
@@ -27,6 +28,7 @@ struct Planner {
     newest: Option<BackupObject>,
     /// The tails that exist after the recovery.
     tails: HashSet<Path>,
+    lacks_key: AtomicBool,
 }
 
 /// What happens to a key.
@@ -45,8 +47,9 @@ pub(super) async fn plan(recovery: &Recovery) -> Result<RecoveryPlan, TierError>
     let list = |prefix| Histories::new(&recovery.bucket, prefix);
     // S3 keeps whole seconds, so a change within the same second counts as later.
     let at_ms = recovery.at_ms - recovery.at_ms.rem_euclid(1_000);
-    let (plan, newest, tails) = Default::default();
-    let mut planner = Planner { backup: recovery.backup(Uuid::ZERO), at_ms, plan, newest, tails };
+    let (plan, newest, tails, lacks_key) = Default::default();
+    let mut planner =
+        Planner { backup: recovery.backup(Uuid::ZERO), at_ms, plan, newest, tails, lacks_key };
     let owner = list(Keys::owner().into()).exact().await?.ok_or_else(no_owner)?;
     planner.add_owner(&owner).await?;
     if let Some(moved) = list(MOVED.to_owned()).exact().await? {
@@ -68,20 +71,20 @@ pub(super) async fn plan(recovery: &Recovery) -> Result<RecoveryPlan, TierError>
         page.retain(|history| !history.original().key.starts_with(&folder));
         planner.add_all(&page).await?;
     }
-    Ok(planner.plan)
+    Ok(RecoveryPlan { lacks_key: planner.lacks_key.into_inner(), ..planner.plan })
 }
 
 fn no_owner() -> TierError {
     TierError::Invalid(
         "the bucket has no intact version of the object `owner` below this prefix: check the \
-         prefix, which must be that of tier.url"
+         prefix, which must be that of tier.url, and that the bucket's KMS key is enabled"
             .to_owned(),
     )
 }
 
 impl Planner {
     fn contents(&self) -> Contents<'_> {
-        Contents(&self.backup)
+        Contents { backup: &self.backup, lacks_key: &self.lacks_key }
     }
 
     /// The owner changes every minute and with each restore, so it does not go back in time: that

@@ -77,11 +77,16 @@ impl fmt::Display for ConfirmingStore {
 #[async_trait]
 impl ObjectStore for ConfirmingStore {
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
-        for _ in 0..ATTEMPTS_MAX {
+        for attempt in 1..=ATTEMPTS_MAX {
             let missing = match unless_key_is_missing(
                 self.inner.get_opts(location, options.clone()).await,
             )? {
                 Err(error @ Error::NotFound { .. }) if options.version.is_none() => error,
+                // The caller has just listed this version.
+                Err(Error::NotFound { .. }) if attempt < ATTEMPTS_MAX => {
+                    tokio::time::sleep(RETRY_DELAY).await;
+                    continue;
+                }
                 result => return result,
             };
             let Some(age_ms) = self.age_ms(location).await? else { return Err(missing) };

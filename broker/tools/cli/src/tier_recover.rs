@@ -35,6 +35,12 @@ pub(super) async fn run(arguments: TierRecover, format: DataFormat) -> Result<()
     note(format!("Searching {location} for changes since {}.", date(at)));
     let mut plan = recovery.plan().await.map_err(explained)?;
     show(&plan, format)?;
+    if plan.lacks_key {
+        note(
+            "warning: some versions need an encryption key that is unavailable, and count as damaged. \
+             If that key is yours, do not continue: enable it, and run this command again.",
+        );
+    }
     check_plan(&plan, take_over)?;
     if approval.dry_run {
         return Ok(());

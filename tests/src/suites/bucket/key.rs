@@ -35,6 +35,7 @@ pub(super) fn run(dir: &Path, mut minio: Minio) -> Result<()> {
     })?;
     ensure!(!status.contains("damaged") && !status.contains("tier adopt"), "{status}");
     fails(admin(&broker, "tier verify")?, "KMS key")?;
+    fails(site.tier("recover --at 1h --dry-run")?, "KMS key")?;
     ensure!(site.restore("too-early").is_err(), "a restore works without the key");
 
     use_key(&mut minio, "cluster")?;

@@ -30,6 +30,7 @@ pub(super) fn run(dir: &Path, minio: &Minio) -> Result<()> {
     admin(&broker, "tier snapshot")?.output()?;
     admin(&broker, "tier verify")?.output()?;
     expect(&broker, "t", "first\n")?;
+    site.tier("recover --at 1h --dry-run")?.output()?;
     ensure!(proxy.lines().iter().any(|line| line.ends_with(".segment")), "no read was denied");
     let alarms = ["tier adopt", "damaged", "is missing", "tiering is blocked"];
     let is_alarm = |line: &String| alarms.iter().any(|alarm| line.contains(alarm));
