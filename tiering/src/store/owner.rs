@@ -352,14 +352,23 @@ impl Ownership {
         };
         let store_id = other.record.store_id;
         let left = step.time_left();
+        // A conflict does not restart the wait, or brokers that check at the same moment would
+        // never take over.
+        let failed = |error: &TierError| {
+            if error.store_class() != Some(StoreFaultClass::Exists) {
+                self.state.lock().challenge.forget_wait();
+            }
+        };
         match step {
             Step::Write(record, waited) | Step::Yield(record, waited) => {
-                self.write(Some(other), record.clone()).await?;
+                self.write(Some(other), record.clone()).await.inspect_err(failed)?;
                 self.state.lock().challenge.wrote(now, record, waited);
             }
             Step::Replace(record) => {
-                let challenge = self.write(Some(other), record).await?;
-                return self.replace(Some(challenge)).await.map(|()| false);
+                let challenge = self.write(Some(other), record).await.inspect_err(failed)?;
+                self.replace(Some(challenge)).await.inspect_err(failed)?;
+                self.state.lock().challenge.forget_wait();
+                return Ok(false);
             }
         }
         if may_be_ours && !self.state.lock().challenge.has_other_process() {

@@ -214,10 +214,16 @@ impl OwnerChallenge {
                 return Step::Yield(found.clone(), waited);
             }
         }
-        let waited = before.filter(|_| stands).map_or(Duration::ZERO, |before| before.until(now));
+        self.wait = before.filter(|_| stands);
+        let waited = self.wait.as_ref().map_or(Duration::ZERO, |before| before.until(now));
         let challenger = if stands { found.challenger } else { own };
         let left = OwnerRecord { challenger, ..found.clone() };
         if waited < DEAD_AFTER { Step::Write(left, waited) } else { Step::Replace(left) }
+    }
+
+    /// Makes the next step wait from the start.
+    pub(super) fn forget_wait(&mut self) {
+        self.wait = None;
     }
 
     /// Notes that the record of [`Step::Write`] or [`Step::Yield`] was written, after `waited`.
@@ -311,6 +317,18 @@ mod tests {
     }
 
     const EVERY: Duration = Duration::from_secs(30);
+
+    #[test]
+    fn a_write_that_loses_to_a_sibling_does_not_restart_the_wait() {
+        let (mut own, mut found) = (Waiting::new(OWN.start), record(1, 7, 8));
+        for check in 0..=6 {
+            if check > 0 {
+                own.challenge.next_step(EVERY * check, &found, Challenger::Own, OWN.start);
+            }
+            own.check(EVERY * check, &mut found);
+        }
+        assert!(own.has_replaced);
+    }
 
     #[test]
     fn an_unanswered_challenger_takes_over() {
