@@ -345,8 +345,14 @@ impl ActiveController {
 
     fn is_slow_and_replaceable(&self, voters: &[BTreeSet<u64>]) -> bool {
         let topology = self.published.topology();
-        let is_other = |id| id != self.own && may_vote(&topology, id);
-        topology.is_set_aside(broker_id(self.own.cast_signed())) && is_majority(voters, is_other)
+        if !topology.is_set_aside(broker_id(self.own.cast_signed())) {
+            return false;
+        }
+        // A voter that has died is not fenced yet, so only those count that have followed in this
+        // term. Otherwise this node may be the only one that can win, and would never commit.
+        let progress = self.progress();
+        let has_followed = |id| progress.get(&id).is_some_and(|index| *index > 0);
+        is_majority(voters, |id| id != self.own && may_vote(&topology, id) && has_followed(id))
     }
 
     async fn step_down(&self, term: u64, cause: &str) {
