@@ -171,3 +171,11 @@ fn random_seeds_find_every_sabotage() {
     }
     crate::metadata_group::RANDOM.check_finds("vote-filter", 2_000);
 }
+
+#[test]
+fn seeds_that_have_found_faults_pass() {
+    // Brokers that wait for a dead writer of the store restart each other's wait.
+    RANDOM.check(272, 1);
+    // A controller that is set aside is the only voter that can win.
+    RANDOM.check(309, 1);
+}
