@@ -18,6 +18,7 @@ const OWN_FIELDS: &[&str] = &[
     "lostfrom",
     "lostto",
     "preview",
+    "previewisdryrun",
     "repairedoffsets",
     "tieredsize",
     "unreadable",
