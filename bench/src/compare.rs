@@ -14,9 +14,10 @@ use crate::row::Row;
 use crate::system::{Strandline, System};
 use crate::workloads::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
-    headline, history, idle, latency, link, many_partitions, neighbour, packet_loss, partitions,
-    perf_test, produce, production, rebalance, recovery, recovery_point, replay, replicated,
-    replication, schemas, soak, start, tables, tails, tenants, tls, transactions, upsert, zones,
+    headline, history, idle, key_order, latency, link, many_partitions, neighbour, packet_loss,
+    partitions, perf_test, produce, production, rebalance, recovery, recovery_point, replay,
+    replicated, replication, schemas, soak, start, tables, tails, tenants, tls, transactions,
+    upsert, zones,
 };
 use crate::{interrupt, report};
 
@@ -172,6 +173,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("csv", files::csv_rows),
     ("restore", history::restore_rows),
     ("tls", tls::rows),
+    ("key-order", key_order::rows),
     ("schemas", schemas::rows),
     ("tables", tables::rows),
     ("upsert", upsert::rows),

@@ -105,6 +105,8 @@ pub const PACKING_OF_ALL_TOPICS: i32 = 9;
 pub const STORED_LEVEL: i32 = 9;
 /// A broker with a slow disk is set aside. A leader of an earlier version would admit it again.
 pub const SLOW_DISKS: i32 = 9;
+/// Share groups can keep the order of each key. A leader of an earlier version would ignore that.
+pub const KEY_ORDER: i32 = 9;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

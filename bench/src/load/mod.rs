@@ -27,6 +27,6 @@ pub(crate) use sink::generator_limit;
 pub(crate) use stream::{Events, IN_FLIGHT, Stream};
 pub(crate) use topic::{
     create_led_topic, create_replicated_topic, create_topic, delete_records, delete_topic,
-    end_offsets, offsets_at, set_topic_config, trim, wait_until_served,
+    end_offsets, offsets_at, set_config, set_topic_config, trim, wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

@@ -220,11 +220,22 @@ pub(crate) fn set_topic_config(
     name: &str,
     value: &str,
 ) -> Result<()> {
+    set_config(connection, TOPIC_RESOURCE, topic, name, value)
+}
+
+/// Changes one setting of a resource.
+pub(crate) fn set_config(
+    connection: &mut Connection,
+    resource_type: i8,
+    resource: &str,
+    name: &str,
+    value: &str,
+) -> Result<()> {
     let config =
         AlterableConfig { name: name.into(), config_operation: SET, value: Some(value.into()) };
     let resources = vec![AlterConfigsResource {
-        resource_type: TOPIC_RESOURCE,
-        resource_name: topic.into(),
+        resource_type,
+        resource_name: resource.into(),
         configs: vec![config],
     }];
     let request =

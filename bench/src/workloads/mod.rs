@@ -13,6 +13,7 @@ pub(crate) mod growth;
 pub(crate) mod headline;
 pub(crate) mod history;
 pub(crate) mod idle;
+pub(crate) mod key_order;
 pub(crate) mod latency;
 pub(crate) mod link;
 pub(crate) mod many_partitions;

@@ -204,7 +204,8 @@ public final class Client {
                     } else if (record.offset() % 17 == 0 && deliveries < 3) {
                         type = AcknowledgeType.RELEASE;
                     }
-                    OUT.println(record.partition() + " " + record.offset() + " " + deliveries + " " + type.name());
+                    OUT.println(record.partition() + " " + record.offset() + " " + deliveries + " " + type.name()
+                            + " " + System.nanoTime());
                     kafka.acknowledge(record, type);
                 });
                 // Before the answer: a consumer that is killed now has read them.

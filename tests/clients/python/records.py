@@ -38,7 +38,7 @@ def _hex(value):
 def options():
     """The command line of SPEC.md."""
     parser = argparse.ArgumentParser()
-    parser.add_argument("command", choices=["produce", "consume", "copy"])
+    parser.add_argument("command", choices=["produce", "consume", "copy", "share"])
     parser.add_argument("--bootstrap", required=True)
     parser.add_argument("--topic", required=True)
     parser.add_argument("--producer")
@@ -55,6 +55,7 @@ def options():
     parser.add_argument("--to")
     parser.add_argument("--transactional-id")
     parser.add_argument("--members", type=int, default=0)
+    parser.add_argument("--consumers", type=int)
     parser.add_argument("--protocol", choices=["classic", "consumer"], default="classic")
     parser.add_argument("--security", type=_pairs, default={})
     return parser.parse_args()

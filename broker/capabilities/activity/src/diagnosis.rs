@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_admin::units::duration;
 use strandline_admin_api::types::{
-    Cause, ConnectedClient, Finding, Participant, Rebalance, RebalanceCause,
+    Cause, ConnectedClient, Finding, HeldPartition, Participant, Rebalance, RebalanceCause,
 };
 
 use crate::track::{STALL_MIN, Totals, Track};
@@ -34,6 +34,9 @@ const SPAN_MIN: Duration = Duration::from_secs(20);
 /// A member that catches up is slow if its backlog is this many times that of another member.
 const BACKLOG_RATIO: f64 = 10.0;
 
+/// Records of one key wait for each other all the time, so a shorter wait is no finding.
+const HOLD_MS_MIN: u64 = 10_000;
+
 /// What was observed of a group.
 #[derive(Debug, Default)]
 pub struct Evidence {
@@ -60,6 +63,8 @@ pub struct PartitionEvidence {
     pub last_stable_offset: Option<i64>,
     /// The oldest transaction that is open in it.
     pub transaction: Option<OpenTransaction>,
+    /// What its leader says if records wait for earlier ones of their key.
+    pub hold: Option<HeldPartition>,
 }
 
 #[derive(Debug, Clone)]
@@ -208,7 +213,9 @@ impl Evidence {
         }
         let is_excused =
             owner.is_some_and(|owner| excused.iter().any(|of| is_same_client(of, owner)));
-        if is_stalled && !is_blocked && !is_excused {
+        if let Some(hold) = of.lasting_hold() {
+            findings.push(self.held(hold));
+        } else if is_stalled && !is_blocked && !is_excused {
             let reader = owner.map(|owner| format!(" Its reader is {owner}.")).unwrap_or_default();
             let state = match track.progress.offset {
                 Some(_) => format!("has been at offset {position} of {name}"),
@@ -254,10 +261,34 @@ impl Evidence {
         findings.into_iter().map(|finding| of.locate(finding)).collect()
     }
 
+    fn held(&self, hold: &HeldPartition) -> Finding {
+        let HeldPartition { partition, offset, deliveries, waiting, .. } = hold;
+        let (topic, age) = (self.label(&hold.topic), span(Duration::from_millis(hold.age_ms)));
+        let (others, remedy) = match hold.is_window_full {
+            true => (
+                "Other keys wait too, because share.partition.max.record.locks is reached.",
+                " If one key has most of the records, more workers do not help.",
+            ),
+            false => ("Other keys continue.", ""),
+        };
+        let message = format!(
+            "Offset {offset} holds back {topic}-{partition}. It has been the oldest unfinished record \
+             for {age} (deliveries: {deliveries}, records waiting for it: {waiting}). {others}"
+        );
+        let advice = format!(
+            "Check why the workers do not finish that record. Inspect it with `strandline consume \
+             {topic} --partition {partition} --from-offset {offset} -n 1`.{remedy}"
+        );
+        finding(Cause::HeldPartition, None, message, &advice)
+    }
+
     fn slow_members(&self, excused: &[Participant]) -> Vec<Finding> {
         // Partitions without a single owner count as those of the whole group.
         let mut tracks = BTreeMap::<Option<usize>, Vec<&Track>>::new();
-        for of in self.partitions.iter().filter(|of| of.is_read && of.track.span() >= SPAN_MIN) {
+        let is_measured = |it: &&PartitionEvidence| {
+            it.is_read && it.track.span() >= SPAN_MIN && it.lasting_hold().is_none()
+        };
+        for of in self.partitions.iter().filter(is_measured) {
             tracks.entry(of.owner).or_default().push(&of.track);
         }
         let measure = |(owner, tracks): (Option<usize>, Vec<&Track>)| {
@@ -325,6 +356,13 @@ impl Evidence {
 }
 
 impl PartitionEvidence {
+    fn lasting_hold(&self) -> Option<&HeldPartition> {
+        let is_lasting = |hold: &&HeldPartition| {
+            hold.is_window_full || (hold.waiting > 0 && hold.age_ms >= HOLD_MS_MIN)
+        };
+        self.hold.as_ref().filter(is_lasting).filter(|_| self.is_read)
+    }
+
     fn locate(&self, finding: Finding) -> Finding {
         Finding { topic: Some(self.topic.clone()), partition: Some(self.partition), ..finding }
     }

@@ -26,6 +26,7 @@ fn group(at: impl Fn(i64) -> (Option<i64>, i64)) -> Evidence {
         owner: index.try_into().ok(),
         last_stable_offset: track.end,
         transaction: None,
+        hold: None,
     };
     Evidence {
         now_ms: NOW_MS,
@@ -59,6 +60,20 @@ fn healthy_and_idle_members_are_no_finding() {
     assert_eq!(found(&healthy()), []);
     assert_eq!(found(&group(|_| (Some(5), 5))), []);
     assert_eq!(found(&group(|_| (None, 0))), []);
+}
+
+#[test]
+fn a_lasting_wait_for_a_key_names_its_offset_in_place_of_a_slow_member() {
+    let mut evidence = group(|second| (Some(5 * second), 100 * second));
+    let brief = HeldPartition { offset: 300, waiting: 4, age_ms: 50, ..HeldPartition::default() };
+    evidence.partitions[1].hold = Some(brief.clone());
+    assert_eq!(found(&evidence), of_suspect(Cause::SlowMember));
+    let full = HeldPartition { is_window_full: true, ..brief.clone() };
+    for hold in [HeldPartition { age_ms: 20_000, ..brief }, full] {
+        evidence.partitions[1].hold = Some(hold);
+        assert_eq!(found(&evidence), [(Cause::HeldPartition, String::new())]);
+        assert!(diagnose(&evidence)[0].advice.contains("--from-offset 300 "));
+    }
 }
 
 #[test]

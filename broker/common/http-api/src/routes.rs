@@ -60,6 +60,8 @@ routes! {
             needs [Describe AnyGroup], audit [group, topic], errors [NotFound];
         ExplainGroup: Get "/v1/groups/{group}/explanation" => 200 Explanation,
             needs [Describe Group(group)], audit [group], errors [NotFound];
+        ListHeldPartitions: Get "/v1/groups/{group}/held-partitions" => 200 Page<HeldPartition>,
+            needs [Describe Group(group)], audit [group], errors [NotFound];
         ListTopicTraffic: Get "/v1/topic-traffic" => 200 Page<TopicTraffic>,
             needs [Describe AnyTopic], audit [], errors [NotFound];
         ListClients: Get "/v1/clients" => 200 Page<ConnectedClient>,

@@ -12,6 +12,8 @@ pub enum Sabotage {
     UnverifiedUpload,
     /// A restore keeps the commits that were decided after its point.
     LaterCommits,
+    /// In an ordered share group, a record that is delivered again no longer holds back its key.
+    Overtaking,
     /// A broker deletes local records that are not uploaded. An invariant has to refuse that.
     EarlyEviction,
 }

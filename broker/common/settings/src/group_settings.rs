@@ -192,6 +192,19 @@ settings! {
             unit: Unit::Milliseconds,
             validator: Validator::Between(0, 43_200_000),
         };
+    GROUP_SHARE_RELEASE_DELAY_MAX_MS: i32 = Group "share.release.delay.max.ms",
+        "If this is above `share.release.delay.ms`, that delay doubles with each delivery of a \
+         record until it reaches this value. Otherwise the delay is fixed." {
+            default: Fallback::Text("0"),
+            unit: Unit::Milliseconds,
+            validator: Validator::Between(0, 43_200_000),
+        };
+    GROUP_SHARE_ORDERING: String = Group "share.ordering",
+        "With `key`, a share consumer gets a record only when all earlier records of its key in \
+         that partition are finished." {
+            default: Fallback::Text("none"),
+            validator: Validator::OneOf(&["none", "key"]),
+        };
     GROUP_DEAD_LETTER_TOPIC: String = Group "errors.deadletterqueue.topic.name",
         "The dead-letter topic for records that a share group rejects or that reach the delivery \
          count limit. If not set, such records are counted and skipped." {

@@ -604,9 +604,10 @@ settings! {
         };
 }
 
-/// The metadata level of the first release that supports a topic config.
+/// The metadata level of the first release that supports a config of topics or groups.
 pub fn level_of(name: &str) -> i32 {
-    let mut listed = super::docs::contents("Topics").flat_map(|line| line.split(' '));
+    let lines = ["Topics", "Groups"].into_iter().flat_map(super::docs::contents);
+    let mut listed = lines.flat_map(|line| line.split(' '));
     let level = listed.find_map(|word| word.strip_prefix(name)?.strip_prefix(':')?.parse().ok());
     level.unwrap_or(1)
 }

@@ -43,7 +43,7 @@ const EXPANSION_MAX: usize = 64;
 const RECORDS_BYTES_MAX: usize = 256 << 20;
 
 /// The most memory of an encoder.
-const ENCODER_BYTES: usize = 4 << 20;
+pub const ENCODER_BYTES: usize = 4 << 20;
 
 /// The most bytes that the records of a batch of `bytes` may take. It is the same on every machine: what one broker accepts,
 /// all can compact.

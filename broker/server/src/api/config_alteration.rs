@@ -235,6 +235,8 @@ impl Target<'_> {
             rules::check_topic(self.settings, Some(&before), &after)
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
             super::config_levels::check(self.topology, &before, &after)?;
+        } else if kind == ResourceType::Group {
+            super::config_levels::check_group(self.topology, &before, &after)?;
         }
         super::leader_zones::check(self.topology, &before, &after)?;
         Ok((before, after))

@@ -1,5 +1,5 @@
-//! Refuses topic configs that the release of the cluster's level does not know. After a rollback, that
-//! release would refuse every change of such a topic.
+//! Refuses configs that the release of the cluster's level does not know. That release would ignore them,
+//! and after a rollback it would refuse every change of such a topic or group.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,17 @@ use strandline_metadata::{ProposeError, Topology, level};
 use strandline_settings::topic_settings::level_of;
 
 use super::api_error::ApiError;
+
+/// Checks the configs of a group. Released versions accept those below level 9 at any level.
+pub(super) fn check_group(
+    topology: &Topology,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+) -> Result<(), ApiError> {
+    let mut checked = after.clone();
+    checked.retain(|name, _| level_of(name) >= level::KEY_ORDER);
+    check(topology, before, &checked)
+}
 
 /// Checks the configs of a topic. One that is stored already passes, whatever its new value is.
 pub(super) fn check(

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strandline_coordinator::share::{AcknowledgedBatch, Acknowledgement, ShareSettings};
+use strandline_coordinator::share::{
+    AcknowledgedBatch, Acknowledgement, ShareLimits, ShareSettings,
+};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_security::{Operation, Resource};
@@ -21,6 +23,7 @@ const MEMBER_ID_MAX: usize = 36;
 pub(super) struct ShareConsumer {
     /// The key of the group.
     pub(super) group: StrBytes,
+    group_id: StrBytes,
     pub(super) member_id: StrBytes,
     pub(super) settings: ShareSettings,
 }
@@ -45,7 +48,13 @@ impl ShareConsumer {
         let topology = broker.metadata.topology();
         let tenant = context.tenant.name();
         let settings = ShareSettings::new(&broker.settings, &topology, tenant, &group_id);
-        Ok(Self { group, member_id, settings })
+        Ok(Self { group, group_id, member_id, settings })
+    }
+
+    /// The limits as they are now: they can change while a fetch waits.
+    pub(super) fn current_limits(&self, broker: &Broker, context: &RequestContext) -> ShareLimits {
+        let (topology, tenant) = (broker.metadata.topology(), context.tenant.name());
+        ShareSettings::new(&broker.settings, &topology, tenant, &self.group_id).limits
     }
 
     pub(super) fn lock_ms(&self) -> i32 {

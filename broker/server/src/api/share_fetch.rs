@@ -2,6 +2,7 @@
 //! earlier ones (KIP-932).
 
 mod batches;
+mod keys;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use futures::future::join_all;
 use strandline_coordinator::share::{
     AcquireLimit, Acquired, AutoOffsetReset, LeaderSharePartition, Opened, SharePartition,
 };
+use strandline_protocol::codec::Records;
 use strandline_protocol::messages::fetch_response::PartitionData as ReadData;
 use strandline_protocol::messages::share_fetch_response::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
@@ -26,6 +28,7 @@ use strandline_tenancy::Rate;
 use tokio::time::Instant;
 
 use self::batches::{batches, cut};
+use self::keys::Decoder;
 use super::fetch::entry::{Entry, start_round};
 use super::fetch::session_partitions::Wanted;
 use super::fetch::within_plan;
@@ -270,8 +273,9 @@ impl Fetch<'_> {
     ) -> Read {
         let limits = self.limits();
         let (mut read_from, mut entries) = (Vec::new(), Vec::new());
+        let share_limits = self.consumer.current_limits(self.broker, self.context);
         for (tp, shared) in shares {
-            if let Some(offset) = self.broker.shares.fetch_offset(shared) {
+            if let Some(offset) = self.broker.shares.fetch_offset(shared, share_limits) {
                 read_from.push((*tp, shared, offset));
                 entries.push(entry(*tp, shared, offset, self.request.max_bytes));
             }
@@ -296,15 +300,14 @@ impl Fetch<'_> {
                     continue;
                 }
             }
-            match self.acquire(shared, offset, &data, left).await {
-                Ok(acquired) if acquired.is_empty() => {
+            match self.acquire(shared, offset, data, left).await {
+                Ok((acquired, _)) if acquired.is_empty() => {
                     if outcome == Read::Nothing {
                         outcome = Read::Taken;
                     }
                 }
-                Ok(acquired) => {
+                Ok((acquired, records)) => {
                     left -= acquired.iter().map(Acquired::count).sum::<i64>();
-                    let records = cut(&data.records.unwrap_or_default(), &acquired);
                     let metrics = &shared.partition.topic().metrics;
                     metrics.sent(records.len() as u64, count_records(&records));
                     shared.partition.traffic.sent(records.len() as u64);
@@ -335,24 +338,33 @@ impl Fetch<'_> {
         }
     }
 
+    /// Locks up to `count` of the records that were read from `offset` on, and returns their batches.
     async fn acquire(
         &self,
         shared: &Arc<LeaderSharePartition>,
         offset: i64,
-        data: &ReadData,
-        records: i64,
-    ) -> Result<Vec<Acquired>, ErrorCode> {
-        let aborted = data.aborted_transactions.as_deref().unwrap_or_default();
-        let batches = data.records.as_ref().map(|records| batches(offset, records, aborted));
-        let batches = batches.unwrap_or_default();
+        data: ReadData,
+        count: i64,
+    ) -> Result<(Vec<Acquired>, Records), ErrorCode> {
+        let (records, aborted) = (data.records.unwrap_or_default(), data.aborted_transactions);
+        let batches = batches(offset, &records, &aborted.unwrap_or_default());
+        let decoder = Decoder { broker: self.broker, context: self.context, records: &records };
+        let batches = decoder.with_keys(batches, shared.wanted_keys()).await?;
         let until = self.broker.clock.monotonic() + self.consumer.settings.lock;
         let is_exact = self.request.share_acquire_mode == RECORD_LIMIT;
-        let amount = AcquireLimit { records, is_exact };
+        let amount = AcquireLimit { records: count, is_exact };
         let member_id = self.consumer.member_id.detached();
         let shares = &self.broker.shares;
-        let acquire =
-            |machine: &mut SharePartition| machine.acquire(&member_id, until, &batches, amount);
-        shares.change(shared, acquire).await
+        let acquire = |machine: &mut SharePartition| {
+            (machine.acquire(&member_id, until, &batches, amount), machine.is_ordered())
+        };
+        let (acquired, is_ordered) = shares.change(shared, acquire).await?;
+        let records = if is_ordered {
+            decoder.only(&acquired, &batches).await
+        } else {
+            cut(&records, &acquired)
+        };
+        Ok((acquired, records))
     }
 }
 

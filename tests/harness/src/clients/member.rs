@@ -257,12 +257,14 @@ pub struct Delivery {
     pub count: i16,
     /// Whether the consumer accepts or rejects it, and does not give it back.
     pub is_final: bool,
+    /// When the consumer had it, in nanoseconds of the machine's monotonic clock.
+    pub at: u64,
 }
 
 impl Delivery {
     fn parse(line: &str) -> Result<Self> {
         let fields: Vec<&str> = line.split(' ').collect();
-        let [partition, offset, count, kind] = fields[..] else {
+        let [partition, offset, count, kind, at] = fields[..] else {
             bail!("not a delivery: `{line}`");
         };
         Ok(Self {
@@ -270,6 +272,7 @@ impl Delivery {
             offset: offset.parse()?,
             count: count.parse()?,
             is_final: kind != "RELEASE",
+            at: at.parse()?,
         })
     }
 }

@@ -202,13 +202,16 @@ impl Client {
         lines.lines().map(Reading::parse).collect()
     }
 
-    /// Lets several consumers join a share group; possible for [`Self::Java`].
+    /// Lets several consumers join a share group; possible for [`Self::Java`] and [`Self::Confluent`].
     ///
     /// # Errors
     /// When the client cannot be started.
     pub fn share(self, topic: &Topic, group: &str, consumers: usize) -> Result<ShareMembers> {
-        let command = self
-            .program()?
+        let program = match self {
+            Self::Confluent => tools::python_client("confluent_kafka_share"),
+            _ => self.program(),
+        };
+        let command = program?
             .args(["share", "--bootstrap", &topic.bootstrap, "--topic", &topic.name])
             .args(["--group", group, "--consumers", &consumers.to_string()]);
         ShareMembers::start(self, command)

@@ -20,7 +20,8 @@ pub struct Reading {
     pub offset: i64,
     /// Its timestamp in milliseconds.
     pub timestamp: i64,
-    pub(super) key: Option<Vec<u8>>,
+    /// Its key.
+    pub key: Option<Vec<u8>>,
     pub(super) value: Option<Vec<u8>>,
     pub(super) headers: Vec<Header>,
 }

@@ -2,6 +2,7 @@
 //! delivered more often than the limit.
 
 mod dead_letters;
+mod key_order;
 mod queue;
 mod tools;
 
@@ -23,8 +24,8 @@ pub(crate) const SUITE: Suite = Suite {
     about: "share groups: many consumers, killed consumers and brokers, kafka-share-groups as with Apache Kafka",
     when: When::Always,
     class: Class::Waiting,
-    budget_seconds: 200,
-    needs: &[Need::Java, Need::Kcat, Need::Go, Need::Kafka],
+    budget_seconds: 300,
+    needs: &[Need::Java, Need::Python, Need::Kcat, Need::Go, Need::Kafka],
     inputs: &[],
     run,
 };
@@ -63,6 +64,7 @@ fn run(run: &mut Run) -> Result<()> {
         let checked = dead_letters::check(cluster.bootstrap(), "queue", &deliveries);
         run.check("the dead-letter queue has what was rejected", checked);
     }
+    key_order::check(run, count)?;
     Ok(())
 }
 

@@ -20,7 +20,9 @@ const DELIVERIES_MAX: i16 = 5;
 
 /// A topic and its share group.
 pub(super) struct Queue {
-    topic: Topic,
+    pub(super) topic: Topic,
+    /// The library of every other process of consumers; the rest use Java.
+    pub(super) client: Client,
     /// Records of one [`Queue::write`].
     count: u64,
 }
@@ -34,7 +36,7 @@ impl Queue {
         configs: &[(&str, &str)],
     ) -> Result<Self> {
         let topic = Topic { bootstrap: bootstrap.to_owned(), name: name.to_owned() };
-        let queue = Self { topic, count };
+        let queue = Self { topic, client: Client::Java, count };
         // The records have times of long ago.
         Wire::connect(bootstrap)?.create_topic(name, PARTITIONS, &[("retention.ms", "-1")])?;
         let configs = configs.iter().map(|(name, value)| format!(",{name}={value}"));
@@ -53,17 +55,17 @@ impl Queue {
 
     fn write(&self, times_before: u64) -> Result<()> {
         let span = Span { first: times_before * self.count, count: self.count };
-        Client::FranzGo.produce(&self.topic, "writer", span, &["lz4"])
+        Client::FranzGo.produce(&self.topic, "writer", span, &["lz4", "none"])
     }
 
-    fn join(&self) -> Result<ShareMembers> {
-        Client::Java.share(&self.topic, &self.group(), CONSUMERS)
+    fn join(&self, client: Client) -> Result<ShareMembers> {
+        client.share(&self.topic, &self.group(), CONSUMERS)
     }
 
     /// Writes records and lets consumers finish them all.
     pub(super) fn finish(&self) -> Result<Vec<Delivery>> {
         self.write(0)?;
-        let members = self.join()?;
+        let members = self.join(self.client)?;
         self.wait_until_finished(self.count)?;
         members.leave()
     }
@@ -74,7 +76,7 @@ impl Queue {
         dies: impl FnOnce() -> Result<()>,
     ) -> Result<Vec<Delivery>> {
         self.write(0)?;
-        let (victims, survivors) = (self.join()?, self.join()?);
+        let (victims, survivors) = (self.join(self.client)?, self.join(Client::Java)?);
         let wanted = usize::try_from(self.count / 4)?;
         let deadline = Instant::now() + TIMEOUT;
         while victims.deliveries()?.len() + survivors.deliveries()?.len() < wanted {
@@ -84,7 +86,7 @@ impl Queue {
         let mut deliveries = victims.kill()?;
         dies()?;
         self.write(1)?;
-        let late = self.join()?;
+        let late = self.join(self.client)?;
         self.wait_until_finished(2 * self.count)?;
         deliveries.extend(survivors.leave()?);
         deliveries.extend(late.leave()?);

@@ -39,6 +39,7 @@ fn finding(of: &Finding) -> Markup {
         Cause::Quota => "A member is throttled",
         Cause::FlappingMember => "A member keeps leaving and joining",
         Cause::BlockedRebalance => "A member holds up rebalances",
+        Cause::HeldPartition => "A record holds back later ones",
         Cause::StuckPartition => "A partition does not advance",
         Cause::SlowMember => "Processing is too slow",
         Cause::NoConsumer => "Nobody reads a topic",

@@ -20,6 +20,15 @@ lists! {
         broker: Option<i32>,
     }
 
+    /// Lists the partitions in which records of a share group with `share.ordering=key` wait for
+    /// earlier ones. Only topics that the user may describe count.
+    struct ListHeldPartitions {
+        /// The group.
+        group: String,
+        /// Only the partitions that this broker leads.
+        broker: Option<i32>,
+    }
+
     /// Lists the bytes and records that topics have received and sent since the brokers started.
     /// The operator also gets the topics of tenants, as `TENANT/NAME`.
     struct ListTopicTraffic {
@@ -49,6 +58,8 @@ choices! {
         FlappingMember = "flapping-member",
         /// A rebalance waits for a member.
         BlockedRebalance = "blocked-rebalance",
+        /// In a share group that keeps the order of each key, records wait for an unfinished one.
+        HeldPartition = "held-partition",
         /// A member's committed offset does not advance although records are waiting.
         StuckPartition = "stuck-partition",
         /// A member processes its partitions too slowly.
@@ -127,6 +138,24 @@ objects! {
         topic: Option<String>,
         /// The partition that it concerns.
         partition: Option<i32>,
+    }
+
+    /// A partition in which records wait for earlier ones of their key.
+    struct HeldPartition {
+        /// Its topic.
+        topic: String,
+        /// Its number.
+        partition: i32,
+        /// The oldest record that is not finished.
+        offset: i64,
+        /// How often that record has been delivered.
+        deliveries: i32,
+        /// How long it has been the oldest.
+        age_ms: u64,
+        /// The records that cannot be delivered before it is finished, as far as they were read.
+        waiting: i64,
+        /// Whether other keys wait too, because `share.partition.max.record.locks` is reached.
+        is_window_full: bool,
     }
 
     /// A present or former member of a group.

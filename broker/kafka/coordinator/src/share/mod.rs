@@ -27,7 +27,8 @@ pub use acknowledgement::Acknowledgement;
 pub use dead_letter_writer::DeadLetterWriter;
 pub use sessions::{Opened, ShareSessions};
 pub use share_partition::{
-    AcquireLimit, Acquired, DeadRecords, Failure, ShareBatch, ShareLimits, SharePartition,
+    AcquireLimit, Acquired, DeadRecords, Failure, Hold, RecordKey, ShareBatch, ShareLimits,
+    SharePartition,
 };
 pub use share_partitions::{LeaderSharePartition, SharePartitions};
 pub use share_settings::{AutoOffsetReset, ShareSettings};

@@ -19,6 +19,10 @@
 //!
 //! **Dead letters.** With a dead-letter queue, an abandoned record is not finished until it is in
 //! the queue.
+//!
+//! **Order.** A group can keep the order of each key: see [`key_order`].
+
+mod key_order;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -28,6 +32,7 @@ use strandline_metadata::records::{SharePartitionRecord, ShareRun};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
 
+pub use self::key_order::{Hold, RecordKey};
 use super::acknowledged_batch::AcknowledgedBatch;
 use super::acknowledgement::Acknowledgement;
 
@@ -46,7 +51,20 @@ pub struct ShareLimits {
     pub records: i64,
     /// How long a released record waits (`share.release.delay.ms`).
     pub release_delay: Duration,
+    /// That delay doubles with each delivery until it is this long (`share.release.delay.max.ms`).
+    pub release_delay_max: Duration,
     pub has_dead_letter_queue: bool,
+    /// Whether a record waits for the earlier ones of its key (`share.ordering`).
+    pub is_ordered: bool,
+}
+
+impl ShareLimits {
+    /// How long a record waits that is released after so many deliveries.
+    fn delay_after(&self, deliveries: i16) -> Duration {
+        let factor = 2_u32.saturating_pow(u32::try_from(deliveries - 1).unwrap_or(0));
+        let grown = self.release_delay.saturating_mul(factor);
+        grown.min(self.release_delay_max).max(self.release_delay)
+    }
 }
 
 /// Why a record was abandoned.
@@ -71,6 +89,15 @@ struct Run {
     end: i64,
     state: State,
     deliveries: i16,
+    key: RecordKey,
+    /// In an ordered group, whether it waits for no earlier record.
+    has_turn: bool,
+}
+
+impl Run {
+    fn new(end: i64, state: State, deliveries: i16) -> Self {
+        Self { end, state, deliveries, key: RecordKey::Unread, has_turn: false }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -88,13 +115,28 @@ enum State {
     Done,
 }
 
-/// The offsets of a batch that was read, or of a gap between batches.
+/// The offsets of a batch that was read, or of a gap between batches. For an ordered group, each
+/// record whose key was read counts as a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShareBatch {
     pub first_offset: i64,
     pub last_offset: i64,
     /// There is nothing to deliver: a gap, a marker, or an aborted transaction.
     pub is_hidden: bool,
+    pub key: RecordKey,
+}
+
+impl ShareBatch {
+    /// Records whose keys are not read.
+    pub fn new(offsets: Range<i64>) -> Self {
+        let (first_offset, last_offset) = (offsets.start, offsets.end - 1);
+        Self { first_offset, last_offset, is_hidden: false, key: RecordKey::Unread }
+    }
+
+    /// Offsets with nothing to deliver.
+    pub fn hidden(offsets: Range<i64>) -> Self {
+        Self { is_hidden: true, key: RecordKey::Null, ..Self::new(offsets) }
+    }
 }
 
 /// The number of records that a fetch may lock.
@@ -125,6 +167,8 @@ pub struct SharePartition {
     limits: ShareLimits,
     epoch: i64,
     start: i64,
+    /// Since when this leader has seen the record at `start` unfinished.
+    start_since: Option<Duration>,
     /// All offsets between start and end, without a gap.
     runs: BTreeMap<i64, Run>,
     end: i64,
@@ -150,6 +194,7 @@ impl SharePartition {
             limits,
             epoch: record.epoch,
             start,
+            start_since: None,
             runs: BTreeMap::new(),
             end: start,
             now: Duration::ZERO,
@@ -167,7 +212,7 @@ impl SharePartition {
                 _ => State::Dead(Failure::DeliveryLimit),
             };
             let end = partition.end + i64::from(run.count);
-            partition.push(Run { end, state, deliveries: run.deliveries.max(0) });
+            partition.push(Run::new(end, state, run.deliveries.max(0)));
         }
         partition.abandon_exhausted();
         partition
@@ -273,9 +318,16 @@ impl SharePartition {
 
     /// Where to read next; `None` while the group holds as many records as it may.
     pub fn fetch_offset(&self) -> Option<i64> {
-        let available = self.runs.iter().find(|(_, run)| run.state == State::Available);
-        let next = available.map(|(first, _)| *first);
+        let next = self.runs.iter().find(|(_, run)| self.is_to_read(run)).map(|(first, _)| *first);
         next.or_else(|| (self.end < self.window_end()).then_some(self.end))
+    }
+
+    fn is_to_read(&self, run: &Run) -> bool {
+        self.is_deliverable(run) || (self.limits.is_ordered && run.lacks_key())
+    }
+
+    fn is_deliverable(&self, run: &Run) -> bool {
+        run.state == State::Available && (run.has_turn || !self.limits.is_ordered)
     }
 
     fn window_end(&self) -> i64 {
@@ -286,21 +338,26 @@ impl SharePartition {
     pub fn expire(&mut self, now: Duration, log_start: i64) {
         self.release_where(|_, until| until <= now);
         (self.now, self.log_start) = (now, log_start);
+        if !self.runs.is_empty() {
+            self.start_since.get_or_insert(now);
+        }
         for run in self.runs.values_mut() {
             if let State::Delayed(until) = run.state {
                 // The delay may have become shorter.
-                let until = until.min(now + self.limits.release_delay);
+                let until = until.min(now + self.limits.delay_after(run.deliveries));
                 run.state = if until <= now { State::Available } else { State::Delayed(until) };
             }
         }
         if log_start > self.start {
             self.split(log_start);
             self.is_changed |= self.end < log_start;
-            self.push(Run { end: log_start, state: State::Done, deliveries: 0 });
+            self.push(Run::new(log_start, State::Done, 0));
             // The queue still learns of a record that is gone.
             for (_, run) in self.runs.range_mut(..log_start) {
                 if !matches!(run.state, State::Dead(_) | State::Done) {
                     (run.state, self.is_changed) = (State::Done, true);
+                } else if run.lacks_key() {
+                    run.key = RecordKey::Null;
                 }
             }
             self.advance();
@@ -318,15 +375,16 @@ impl SharePartition {
     ) -> Vec<Acquired> {
         let mut acquired: Vec<Acquired> = Vec::new();
         let mut left = amount.records;
+        if self.limits.is_ordered {
+            self.learn_keys(batches);
+        }
         'batches: for batch in batches {
             if left <= 0 {
                 break;
             }
             self.add(batch);
-            self.split(batch.first_offset);
-            self.split(batch.last_offset + 1);
-            if batch.is_hidden {
-                self.hide(batch);
+            // Compaction may have removed a record since its key was read.
+            if batch.is_hidden || (self.limits.is_ordered && batch.key == RecordKey::Unread) {
                 continue;
             }
             while let Some((first, available)) = self.next_available(batch) {
@@ -341,8 +399,9 @@ impl SharePartition {
                 };
                 run.deliveries += 1;
                 run.state = State::Acquired { member_id: member_id.clone(), until };
-                // A repeated delivery is counted before it happens.
-                self.is_changed |= run.deliveries > 1;
+                // A repeated delivery is counted before it happens. In an ordered group, the write
+                // also keeps a deposed leader from delivering what its successor has gone past.
+                self.is_changed |= run.deliveries > 1 || self.limits.is_ordered;
                 let (last_offset, deliveries) = (run.end - 1, run.deliveries);
                 left -= run.end - first;
                 match acquired.last_mut() {
@@ -369,7 +428,7 @@ impl SharePartition {
     /// The next available records of a batch: first offset, number, deliveries.
     fn next_available(&self, batch: &ShareBatch) -> Option<(i64, (i64, i16))> {
         let mut runs = self.runs.range(batch.first_offset..=batch.last_offset);
-        let (first, run) = runs.find(|(_, run)| run.state == State::Available)?;
+        let (first, run) = runs.find(|(_, run)| self.is_deliverable(run))?;
         Some((*first, (run.end - first, run.deliveries)))
     }
 
@@ -453,7 +512,7 @@ impl SharePartition {
             // The log no longer has it, and it was acknowledged before.
             (_, State::Dead(_) | State::Done) => {}
             (Acknowledgement::Release, state) if is_delayed => {
-                *state = State::Delayed(self.now + self.limits.release_delay);
+                *state = State::Delayed(self.now + self.limits.delay_after(run.deliveries));
             }
             (Acknowledgement::Release, _) => self.release(first),
             (Acknowledgement::Renew, State::Acquired { until, .. }) => *until = renewed_until,
@@ -486,24 +545,28 @@ impl SharePartition {
         }
     }
 
-    fn hide(&mut self, batch: &ShareBatch) {
-        while let Some((first, _)) = self.next_available(batch) {
-            self.finish(first);
-        }
-    }
-
-    /// Adds the part of a batch that is new here, as far as there is room. Hidden batches take none.
+    /// Adds the part of a batch that is new here, as far as there is room, and makes runs begin and
+    /// end with it. A hidden batch takes no room, and finishes its available records.
     fn add(&mut self, batch: &ShareBatch) {
-        let end = batch.last_offset + 1;
-        if batch.first_offset > self.end {
+        let (first, end) = (batch.first_offset, batch.last_offset + 1);
+        if first > self.end {
             return;
         }
         if batch.is_hidden {
-            return self.push(Run { end, state: State::Done, deliveries: 0 });
+            self.push(Run::new(end, State::Done, 0));
+        } else {
+            let end = end.min(self.window_end());
+            for (until, deliveries) in [(self.counted_before.min(end), 1), (end, 0)] {
+                self.push(Run::new(until, State::Available, deliveries));
+            }
         }
-        let end = end.min(self.window_end());
-        for (until, deliveries) in [(self.counted_before.min(end), 1), (end, 0)] {
-            self.push(Run { end: until, state: State::Available, deliveries });
+        self.split(first);
+        self.split(end);
+        if batch.is_hidden {
+            let runs = self.runs.range_mut(first..end).map(|(_, run)| run);
+            for run in runs.filter(|run| run.state == State::Available) {
+                (run.state, self.is_changed) = (State::Done, true);
+            }
         }
     }
 
@@ -528,13 +591,16 @@ impl SharePartition {
         }
     }
 
-    /// Forgets finished records at the start, and joins finished neighbours.
+    /// Forgets finished records at the start, joins finished neighbours, and passes keys on.
     fn advance(&mut self) {
         while let Some(entry) = self.runs.first_entry()
             && entry.get().state == State::Done
         {
             self.start = entry.remove().end;
-            self.is_changed = true;
+            (self.start_since, self.is_changed) = (None, true);
+        }
+        if self.limits.is_ordered {
+            self.assign_turns();
         }
         let mut joined: Option<(i64, i64)> = None;
         let mut superfluous = Vec::new();

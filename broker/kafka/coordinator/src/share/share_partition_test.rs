@@ -16,7 +16,9 @@ const LIMITS: ShareLimits = ShareLimits {
     deliveries: 3,
     records: 40,
     release_delay: Duration::ZERO,
+    release_delay_max: Duration::ZERO,
     has_dead_letter_queue: false,
+    is_ordered: false,
 };
 const END: i64 = 100;
 const LOCK: Duration = Duration::from_secs(30);
@@ -84,6 +86,7 @@ impl World {
             last_offset,
             is_hidden: is_hidden(first_offset)
                 || (self.is_compacted && (first_offset / 7) % 4 == 3),
+            key: RecordKey::Unread,
         };
         let batches: Vec<_> = batches.map(batch).take(4).collect();
         let until = self.now + LOCK;
@@ -204,7 +207,7 @@ proptest! {
 /// Ten records, of which the member has released 0 to 4 and rejected 5 to 9.
 fn released_and_rejected(limits: ShareLimits) -> SharePartition {
     let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), limits);
-    let batch = ShareBatch { first_offset: 0, last_offset: 9, is_hidden: false };
+    let batch = ShareBatch::new(0..10);
     let all = AcquireLimit { records: 10, is_exact: false };
     partition.acquire(&"m".into(), Duration::MAX, &[batch], all);
     let batches = [(0, Acknowledgement::Release), (5, Acknowledgement::Reject)]
@@ -227,6 +230,26 @@ fn a_released_record_waits_for_the_delay() {
 }
 
 #[test]
+fn the_delay_doubles_with_each_delivery_up_to_its_maximum() {
+    for (max, expected) in [(0, [5, 5, 5, 5]), (30, [5, 10, 20, 30])] {
+        let [release_delay, release_delay_max] = [5, max].map(Duration::from_secs);
+        let limits = ShareLimits { deliveries: 10, release_delay, release_delay_max, ..LIMITS };
+        let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), limits);
+        let mut now = Duration::ZERO;
+        for seconds in expected {
+            let one = AcquireLimit { records: 1, is_exact: true };
+            partition.acquire(&"m".into(), Duration::MAX, &[ShareBatch::new(0..1)], one);
+            let release = AcknowledgedBatch::new(0, 0, vec![Acknowledgement::Release]).unwrap();
+            partition.acknowledge("m", &[release], Duration::MAX).unwrap();
+            partition.expire(now, 0);
+            now += Duration::from_secs(seconds);
+            assert_eq!(partition.next_deadline(), Some(now));
+            partition.expire(now, 0);
+        }
+    }
+}
+
+#[test]
 fn dead_records_outlive_the_leader_and_the_log() {
     let limits = ShareLimits { has_dead_letter_queue: true, ..LIMITS };
     let mut partition =
@@ -243,10 +266,7 @@ fn dead_records_outlive_the_leader_and_the_log() {
 fn a_gap_of_more_than_32_bits_is_stored_whole() {
     const AFTER: i64 = 5_000_000_000;
     let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), LIMITS);
-    let batches = [
-        ShareBatch { first_offset: 0, last_offset: 0, is_hidden: false },
-        ShareBatch { first_offset: 1, last_offset: AFTER - 1, is_hidden: true },
-    ];
+    let batches = [ShareBatch::new(0..1), ShareBatch::hidden(1..AFTER)];
     partition.acquire(&"m".into(), LOCK, &batches, AcquireLimit { records: 10, is_exact: false });
     let stored = partition.to_record().runs;
     assert_eq!(stored.iter().map(|run| i64::from(run.count)).sum::<i64>(), AFTER);

@@ -1,6 +1,7 @@
 //! The share partitions that this broker leads. Their state is durable in the metadata.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use strandline_replica::{DelayedFetch, FetchWatcher as _, Partition};
 use strandline_supervisor::spawn_owned;
 use tokio::sync::{Notify, watch};
 
-use super::share_partition::{ShareLimits, SharePartition};
+use super::share_partition::{Hold, ShareLimits, SharePartition};
 use crate::admission::{OffsetMemory, log_if_limit, log_refusal};
 
 type Key = (StrBytes, TopicPartition);
@@ -212,8 +213,28 @@ impl SharePartitions {
     }
 
     /// Where to read next; `None` while the group holds as many records as it may.
-    pub fn fetch_offset(self: &Arc<Self>, shared: &Arc<LeaderSharePartition>) -> Option<i64> {
-        self.apply(shared, |machine| machine.fetch_offset()).0
+    pub fn fetch_offset(
+        self: &Arc<Self>,
+        shared: &Arc<LeaderSharePartition>,
+        limits: ShareLimits,
+    ) -> Option<i64> {
+        let find = |machine: &mut SharePartition| {
+            machine.set_limits(limits);
+            machine.fetch_offset()
+        };
+        self.apply(shared, find).0
+    }
+
+    /// The partitions that this broker leads in which records of the group wait for their turn.
+    pub fn holds(self: &Arc<Self>, group: &str) -> Vec<(TopicPartition, Hold)> {
+        let partitions = self.partitions.lock();
+        let own = partitions.values().filter(|shared| *shared.key.0 == *group);
+        let own: Vec<_> = own.filter(|shared| self.is_current(shared)).cloned().collect();
+        drop(partitions);
+        let hold = |shared: &Arc<LeaderSharePartition>| {
+            Some((shared.key.1, self.apply(shared, |machine| machine.hold()).0?))
+        };
+        own.iter().filter_map(hold).collect()
     }
 
     /// Releases the records that a member has in these partitions.
@@ -268,6 +289,11 @@ impl LeaderSharePartition {
             Ok(Err(error)) => Err(*error),
             Err(_) => Err(ErrorCode::NotLeaderOrFollower),
         }
+    }
+
+    /// See [`SharePartition::wanted_keys`].
+    pub fn wanted_keys(&self) -> Vec<Range<i64>> {
+        self.held.lock().machine.wanted_keys()
     }
 
     /// Registers `wait`, which is woken when records are released or written. Answers when the next lock ends.

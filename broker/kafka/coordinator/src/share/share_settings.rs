@@ -53,7 +53,9 @@ impl ShareSettings {
             &own::GROUP_SHARE_RECORD_LOCK_DURATION_MS,
             &all::GROUP_SHARE_RECORD_LOCK_DURATION_MS,
         );
-        let delay = text(own::GROUP_SHARE_RELEASE_DELAY_MS.name).and_then(|text| text.parse().ok());
+        let millis = |name| {
+            Duration::from_millis(text(name).and_then(|text| text.parse().ok()).unwrap_or_default())
+        };
         let dead_letter_topic = text(own::GROUP_DEAD_LETTER_TOPIC.name).unwrap_or_default().trim();
         Self {
             dead_letter_topic: dead_letter_topic.to_owned(),
@@ -61,7 +63,9 @@ impl ShareSettings {
             limits: ShareLimits {
                 deliveries: i16::try_from(deliveries).unwrap_or(i16::MAX),
                 records: records.into(),
-                release_delay: Duration::from_millis(delay.unwrap_or_default()),
+                release_delay: millis(own::GROUP_SHARE_RELEASE_DELAY_MS.name),
+                release_delay_max: millis(own::GROUP_SHARE_RELEASE_DELAY_MAX_MS.name),
+                is_ordered: text(own::GROUP_SHARE_ORDERING.name) == Some("key"),
                 has_dead_letter_queue: !dead_letter_topic.is_empty(),
             },
             lock: Duration::from_millis(u64::try_from(lock).unwrap_or_default()),

@@ -10,9 +10,10 @@ use strandline_activity::{
 use strandline_admin::ends::{Asked, lookup};
 use strandline_admin::groups::{self, Description, Kind};
 use strandline_admin_api::types::{
-    ConnectedClient, ExplainGroup, Explanation, ListClients, Participant, Rebalance, RebalanceCause,
+    ConnectedClient, ExplainGroup, Explanation, HeldPartition, ListClients, ListHeldPartitions,
+    Participant, Rebalance, RebalanceCause,
 };
-use strandline_admin_api::{Code, Result};
+use strandline_admin_api::{Code, Page, Paged as _, Result};
 use strandline_coordinator as coordinator;
 use strandline_metadata::{COORDINATOR_SHARDS, TransactionState};
 use strandline_protocol::TopicPartition;
@@ -22,8 +23,8 @@ use super::activity::{summary, visible};
 use super::failed;
 use crate::http::session::Session;
 
-/// The clients of a broker that takes longer to respond are not checked.
-const CLIENTS_TIMEOUT: Duration = Duration::from_secs(2);
+/// The clients and partitions of a broker that takes longer to respond are not checked.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Explanation> {
     let (broker, client) = (cx.broker()?, cx.kafka().await?);
@@ -45,7 +46,17 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
     let asked = lagging.map(|(topic, partition, _)| (&*topic.name, *partition, Asked::LastStable));
     let (stable, (throttled, mut unchecked)) = tokio::join!(lookup(&client, asked), throttled(cx));
     let (stable, transactions) = (stable.map_err(failed)?, open_transactions(cx)?);
-    let owners = owners(&described);
+    let (owners, mut holds) = (owners(&described), HashMap::new());
+    if described.kind == Kind::Share {
+        let list = ListHeldPartitions { group: request.group.clone(), ..Default::default() };
+        match tokio::time::timeout(BROKER_TIMEOUT, all_held(cx, &list)).await {
+            Ok(Ok(held)) => {
+                holds.extend(held.into_iter().map(|it| ((it.topic.clone(), it.partition), it)))
+            }
+            _ => unchecked
+                .push("Not all brokers reported whether records wait for their key.".into()),
+        }
+    }
     let partitions = tracks.iter().map(|&(topic, partition, track)| {
         let name = (topic.name.to_string(), partition);
         let owner = owners.get(&name).copied();
@@ -59,6 +70,7 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
             transaction: transactions
                 .get(&TopicPartition { topic_id: topic.id, partition })
                 .cloned(),
+            hold: holds.get(&name).cloned(),
             topic: name.0,
             partition,
         }
@@ -91,6 +103,45 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
     })
 }
 
+pub(super) async fn held_partitions(
+    cx: &Session,
+    request: ListHeldPartitions,
+) -> Result<Page<HeldPartition>> {
+    let position = |held: &HeldPartition| format!("{}/{:010}", held.topic, held.partition);
+    if request.broker != Some(cx.process.node_id) {
+        return Ok(request.page(all_held(cx, &request).await?, position));
+    }
+    let key = Namespace.group_key(cx.visitor.tenant(), &request.group);
+    let topology = cx.metadata()?.topology();
+    let held = cx.broker()?.shares.holds(&key).into_iter().filter_map(|(tp, hold)| {
+        let topic = topology.topic(&tp.topic_id).filter(|topic| cx.visitor.sees(&topic.name))?;
+        Some(HeldPartition {
+            topic: topic.name.to_string(),
+            partition: tp.partition,
+            offset: hold.offset,
+            deliveries: hold.deliveries.into(),
+            age_ms: u64::try_from(hold.age.as_millis()).unwrap_or(u64::MAX),
+            waiting: hold.waiting,
+            is_window_full: hold.is_window_full,
+        })
+    });
+    Ok(request.page(held, position))
+}
+
+/// Only the leader of a partition knows the keys of its records.
+async fn all_held(cx: &Session, request: &ListHeldPartitions) -> Result<Vec<HeldPartition>> {
+    let ask = |broker| ListHeldPartitions {
+        group: request.group.clone(),
+        broker: Some(broker),
+        ..Default::default()
+    };
+    let mut held = cx.gather(request.broker, ask).await?;
+    // While a partition moves, two brokers can report it.
+    held.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
+    held.dedup_by(|one, other| (&one.topic, one.partition) == (&other.topic, other.partition));
+    Ok(held)
+}
+
 /// The index of the member that has each partition.
 fn owners(group: &Description) -> HashMap<(String, i32), usize> {
     let mut owners = HashMap::new();
@@ -107,7 +158,7 @@ fn owners(group: &Description) -> HashMap<(String, i32), usize> {
 async fn throttled(cx: &Session) -> (Vec<ConnectedClient>, Vec<String>) {
     let ask = |broker| async move {
         let request = ListClients { broker: Some(broker), throttled: true, ..Default::default() };
-        let answer = tokio::time::timeout(CLIENTS_TIMEOUT, cx.on(broker).all(request)).await;
+        let answer = tokio::time::timeout(BROKER_TIMEOUT, cx.on(broker).all(request)).await;
         answer.ok().and_then(Result::ok).ok_or(broker)
     };
     let (mut clients, mut unchecked) = (Vec::new(), Vec::new());

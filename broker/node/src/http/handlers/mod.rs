@@ -79,6 +79,7 @@ handlers! {
     ResetGroupOffsets => groups::reset,
     ListGroupLags => activity::lags,
     ExplainGroup => explanation::explain,
+    ListHeldPartitions => explanation::held_partitions,
     ListTopicTraffic => activity::traffic,
     ListClients => activity::clients,
     ListTables => tables::list,

@@ -32,18 +32,12 @@ pub(super) fn batches(
                 producers.remove(&header.producer_id);
             }
             if next_offset < header.base_offset {
-                batches.push(ShareBatch {
-                    first_offset: next_offset,
-                    last_offset: header.base_offset - 1,
-                    is_hidden: true,
-                });
+                batches.push(ShareBatch::hidden(next_offset..header.base_offset));
             }
             next_offset = header.last_offset() + 1;
-            batches.push(ShareBatch {
-                first_offset: header.base_offset,
-                last_offset: header.last_offset(),
-                is_hidden: is_marker || is_aborted || is_empty,
-            });
+            let is_hidden = is_marker || is_aborted || is_empty;
+            let batch = if is_hidden { ShareBatch::hidden } else { ShareBatch::new };
+            batches.push(batch(header.base_offset..next_offset));
         }
     }
     batches

@@ -80,7 +80,7 @@ impl Cluster {
         }
     }
 
-    /// The share group gets every record.
+    /// The share groups get every record.
     fn await_deliveries(&mut self) {
         let clients = self.product.clients.clone();
         let missing = || {
@@ -91,6 +91,13 @@ impl Cluster {
         };
         if !self.run_until(2 * HEALING_TIMEOUT, |_| missing().is_none()) {
             fail(format_args!("the share group never gets offset {:?}", missing()));
+        }
+        let missing = || {
+            let group = clients.ordered_group?;
+            clients.ledger.lock().partition(group.place).missing_in_order(group)
+        };
+        if !self.run_until(2 * HEALING_TIMEOUT, |_| missing().is_none()) {
+            fail(format_args!("the ordered group never gets offset {:?}", missing()));
         }
     }
 

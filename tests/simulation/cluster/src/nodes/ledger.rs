@@ -7,6 +7,7 @@ use std::time::Duration;
 use strandline_client::Fetched;
 use strandline_reference::{Log, Mismatch, Outcome, Read, Record, SeenLog};
 
+use super::key_order::{KeyOrder, OrderedGroup};
 use super::plan::{Place, Plan};
 use crate::cluster::CLOCK_ERROR_MAX_MS;
 use crate::simulator::process::{now, true_unix_millis};
@@ -40,6 +41,15 @@ pub(super) struct Partition {
     /// The offsets that the share group has received, and those that it has accepted.
     pub(super) delivered: BTreeSet<i64>,
     pub(super) accepted: BTreeSet<i64>,
+    pub(super) order: KeyOrder,
+}
+
+impl Partition {
+    /// A record that the ordered group still has to get.
+    pub(super) fn missing_in_order(&self, group: OrderedGroup) -> Option<i64> {
+        let replaced = self.in_flight.values().map(|record| &*record.key).collect();
+        self.order.missing(group, &self.log, &replaced)
+    }
 }
 
 /// The commits of one group in one partition.
@@ -312,6 +322,7 @@ impl Ledger {
             partition.log = log;
             partition.delivered.split_off(&found_end);
             partition.accepted.clear();
+            partition.order.restore(found_end);
         }
     }
 

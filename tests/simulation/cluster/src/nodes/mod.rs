@@ -7,6 +7,7 @@ mod broker;
 mod clients;
 mod environment;
 mod healing;
+mod key_order;
 mod ledger;
 mod plan;
 mod progress;
@@ -105,6 +106,7 @@ impl Cluster {
         self.switch_off_for(time);
         self.product.clients.ledger.lock().forget_commits();
         self.product.clients.has_share_group = false;
+        self.product.clients.ordered_group = None;
         self.start_clients();
     }
 
@@ -166,7 +168,7 @@ fn a_seed_repeats_its_history_of_whole_nodes_exactly() {
 #[test]
 #[ignore = "it takes minutes: tests/run full simulation"]
 fn random_seeds_find_every_sabotage() {
-    for sabotage in ["isr", "coordinator", "tier", "restore"] {
+    for sabotage in ["isr", "coordinator", "tier", "restore", "key-order"] {
         RANDOM.check_finds(sabotage, 300);
     }
     crate::metadata_group::RANDOM.check_finds("vote-filter", 2_000);

@@ -11,6 +11,7 @@ use strandline_transport::NodeId;
 
 use super::clients::Clients;
 use super::environment::Simulated;
+use super::key_order::OrderedGroup;
 use super::ledger::Ledger;
 use super::plan::Plan;
 use super::progress::Progress;
@@ -39,6 +40,7 @@ pub(crate) struct WholeNodes {
 
 impl WholeNodes {
     pub(super) fn new(simulator: &mut Simulator, plan: Plan) -> Self {
+        let ordered_group = OrderedGroup::draw(&plan.places());
         let clients = Clients {
             ledger: Arc::new(Mutex::new(Ledger::new(&plan))),
             plan: Arc::new(plan),
@@ -46,6 +48,7 @@ impl WholeNodes {
             network: simulator.network.clone(),
             faults: simulator.faults.clone(),
             has_share_group: one_in(2),
+            ordered_group,
             is_ending: Arc::default(),
         };
         let (store, progress, health) =

@@ -76,6 +76,7 @@ pub(crate) fn sabotage(name: &str) {
         "coordinator" => Some(Sabotage::MarkersOnce),
         "tier" => Some(Sabotage::UnverifiedUpload),
         "restore" => Some(Sabotage::LaterCommits),
+        "key-order" => Some(Sabotage::Overtaking),
         "eviction" => Some(Sabotage::EarlyEviction),
         _ => panic!("there is no sabotage {name}"),
     });

@@ -22,6 +22,7 @@ use strandline_transport::NodeId;
 use tokio::time::sleep;
 
 use self::sockets::{REBALANCE_TIMEOUT, Sockets};
+use super::key_order::OrderedGroup;
 use super::ledger::Ledger;
 use super::plan::{Place, Plan};
 use crate::simulator::faults::{Fault, Faults};
@@ -39,6 +40,7 @@ pub(super) struct Clients {
     pub(super) faults: Faults,
     /// Whether a share group has read the first partition from its beginning.
     pub(super) has_share_group: bool,
+    pub(super) ordered_group: Option<OrderedGroup>,
     /// Clients that write or change the cluster begin nothing new.
     pub(super) is_ending: Arc<AtomicBool>,
 }
@@ -60,7 +62,10 @@ impl Clients {
         some().for_each(|_| drop(spawn_owned(groups::modern_member(self.clone()))));
         spawn_owned(groups::audit(self.clone()));
         for _ in 0..random::range(1..=2) * u32::from(self.has_share_group) {
-            spawn_owned(shares::consume(self.clone()));
+            spawn_owned(shares::consume(self.clone(), None));
+        }
+        for _ in 0..random::range(1..=3) * u32::from(self.ordered_group.is_some()) {
+            spawn_owned(shares::consume(self.clone(), self.ordered_group));
         }
         if self.plan.has_operator {
             spawn_owned(operator::operate(self.clone()));

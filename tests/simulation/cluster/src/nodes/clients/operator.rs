@@ -52,15 +52,34 @@ pub(super) async fn create_topics(clients: &Clients) {
         };
         session.persist("CreateTopics", create).await;
     }
-    let (name, value) = ("share.auto.offset.reset".into(), Some("earliest".into()));
-    let resources = vec![AlterConfigsResource {
-        resource_type: GROUP_RESOURCE,
-        resource_name: shares::GROUP.into(),
-        configs: vec![AlterableConfig { name, value, ..Default::default() }],
-    }];
+    let group = |group: &str, configs: &[(&str, &str)]| {
+        let configs = configs.iter().chain(&[("share.auto.offset.reset", "earliest")]);
+        let config = |(name, value): &(&str, &str)| AlterableConfig {
+            name: (*name).into(),
+            value: Some((*value).into()),
+            ..Default::default()
+        };
+        let configs = configs.map(config).collect();
+        AlterConfigsResource { resource_type: GROUP_RESOURCE, resource_name: group.into(), configs }
+    };
+    let mut resources = vec![group(shares::GROUP, &[])];
+    resources.extend(clients.ordered_group.map(|ordered| {
+        let isolation =
+            if ordered.is_read_committed { "read_committed" } else { "read_uncommitted" };
+        let configs = [
+            ("share.ordering", "key"),
+            ("share.isolation.level", isolation),
+            ("share.partition.max.record.locks", pick(&["100", "2000"])),
+            ("share.release.delay.ms", pick(&["0", "50"])),
+            ("share.release.delay.max.ms", "400"),
+        ];
+        group(shares::ORDERED_GROUP, &configs)
+    }));
     let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
-    let alter =
-        || async { check(session.send(To::Any, &request, 1).await?.responses[0].error_code) };
+    let alter = || async {
+        let responses = session.send(To::Any, &request, 1).await?.responses;
+        responses.iter().try_for_each(|response| check(response.error_code))
+    };
     session.persist("IncrementalAlterConfigs", alter).await;
 }
 

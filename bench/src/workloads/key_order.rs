@@ -1,0 +1,244 @@
+//! Workers that share one partition with three replicas, with and without order per key.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use strandline_harness::wire::Wire;
+use strandline_protocol::Uuid;
+use strandline_protocol::messages::share_fetch_request::{
+    AcknowledgementBatch, FetchPartition, FetchTopic,
+};
+use strandline_protocol::messages::{ShareFetchRequest, ShareGroupHeartbeatRequest};
+use strandline_protocol::record_batch::RecordBatchBuilder;
+
+use super::replicated::start;
+use crate::compare::Run;
+use crate::connection::Connection;
+use crate::load::{check, consume_while, create_replicated_topic, frame, set_config};
+use crate::row::{Row, Target};
+use crate::system::System;
+use crate::warm::Running;
+
+const WORKERS: usize = 16;
+const KEYS: u64 = 1_000;
+const RECORD_BYTES: usize = 1_024;
+const BATCH_RECORDS: usize = 62;
+const POLL_RECORDS: i32 = 20;
+const WORK: Duration = Duration::from_millis(10);
+
+/// More than the workers finish in one measurement, with and without work.
+const BATCHES: usize = 1_000;
+const BATCHES_WITHOUT_WORK: usize = 12_000;
+
+const TIME: Duration = Duration::from_secs(8);
+const TIME_WITHOUT_WORK: Duration = Duration::from_secs(3);
+
+const GROUP_RESOURCE: i8 = 32;
+const RECORD_LIMIT: i8 = 1;
+const ACCEPT: i8 = 1;
+
+/// One share group on one topic.
+#[derive(Debug, Clone, Copy)]
+struct Queue<'a> {
+    topic: &'a str,
+    is_ordered: bool,
+    work: Duration,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Worked {
+    records: f64,
+    bytes: f64,
+    seconds: f64,
+}
+
+impl Worked {
+    fn rate(&self) -> f64 {
+        self.records / self.seconds
+    }
+
+    fn received_per_byte(&self) -> f64 {
+        self.bytes / (self.records * RECORD_BYTES as f64)
+    }
+}
+
+pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
+    let cluster = start(run, &run.strandline, true, None)?;
+    fill(&cluster, "keys", KEYS, BATCHES)?;
+    fill(&cluster, "key", 1, BATCHES)?;
+    let plain = Queue { topic: "keys", is_ordered: false, work: WORK };
+    let ordered = Queue { is_ordered: true, ..plain };
+    let queues = [plain, ordered, Queue { topic: "key", ..ordered }];
+    let (mut worked, mut classic) = ([const { Vec::new() }; 3], Vec::new());
+    for round in 0..run.rounds() {
+        for at in (round..round + queues.len()).map(|at| at % queues.len()) {
+            worked[at].push(queues[at].measure(&cluster, &format!("group-{round}-{at}"), TIME)?);
+        }
+        classic.push(classic_rate(&cluster)?);
+    }
+    let [plain, ordered, single] =
+        worked.each_ref().map(|all| all.iter().map(Worked::rate).collect::<Vec<_>>());
+    let rate = |metric: &str, rates, target| Row::new(metric, "1/s", rates, &[], target);
+    let bytes = |metric: &str, all: &[Worked]| {
+        let ratios: Vec<_> = all.iter().map(Worked::received_per_byte).collect();
+        Row::new(metric, "ratio", &ratios, &[], Target::AtMost(2.0))
+    };
+    let mut rows = vec![
+        rate(
+            "key order: 1,000 keys, against no order",
+            &ordered,
+            Target::OfLimitAtLeast(0.7, &plain),
+        ),
+        rate(
+            "key order: against a classic group",
+            &ordered,
+            Target::OfLimitAtLeast(10.0, &classic),
+        ),
+        rate("key order: one key", &single, Target::AtLeast(0.0)),
+        bytes("key order: bytes received per byte, 1,000 keys", &worked[1]),
+        bytes("key order: bytes received per byte, one key", &worked[2]),
+    ];
+    drop(cluster);
+    if !run.other.is_kafka() {
+        rows.push(without_order(run)?);
+    }
+    Ok(rows)
+}
+
+/// Workers that do nothing, so that the brokers limit them, in this build and the other.
+fn without_order(run: &Run) -> Result<Row> {
+    let queue = Queue { topic: "keys", is_ordered: false, work: Duration::ZERO };
+    let prepare = |system: &dyn System| -> Result<Running> {
+        let cluster = start(run, system, true, None)?;
+        fill(&cluster, queue.topic, KEYS, BATCHES_WITHOUT_WORK).map(|()| cluster)
+    };
+    let (clusters, mut rates) =
+        ([prepare(&run.strandline)?, prepare(&*run.other)?], [vec![], vec![]]);
+    for round in 0..2 * run.rounds() {
+        for at in [round % 2, 1 - round % 2] {
+            let worked =
+                queue.measure(&clusters[at], &format!("group-{round}"), TIME_WITHOUT_WORK)?;
+            rates[at].push(worked.rate());
+        }
+    }
+    let metric = "share group without order or work";
+    Ok(Row::new(metric, "1/s", &rates[0], &rates[1], Target::RatioAtLeast(1.0)))
+}
+
+/// Writes uncompressed records with random keys to a new topic, which the first broker leads.
+fn fill(cluster: &Running, topic: &str, keys: u64, batches: usize) -> Result<()> {
+    create_replicated_topic(&cluster.brokers, topic, 1, &[("retention.ms", "-1")])?;
+    let (mut connection, mut random) = (Connection::open(cluster.bootstrap())?, 1_u64);
+    for _ in 0..batches {
+        let mut builder = RecordBatchBuilder::default();
+        for _ in 0..BATCH_RECORDS {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let key = ((random >> 33) % keys).to_string();
+            builder.append(1, Some(key.as_bytes()), Some(&[b'v'; RECORD_BYTES]), &[])?;
+        }
+        let mut frame = frame(topic, 0, &builder.build()?)?;
+        let id = connection.send(&mut frame)?;
+        check(&mut connection, id, &frame)?;
+    }
+    Ok(())
+}
+
+/// A classic group gives the partition to one of its members, so the others do not matter.
+fn classic_rate(cluster: &Running) -> Result<f64> {
+    let (started, mut done) = (Instant::now(), 0_u64);
+    consume_while(cluster.bootstrap().into(), "keys", [(0, 0..i64::MAX)].into(), |fetched, _| {
+        while done < fetched.records && started.elapsed() < TIME / 4 {
+            std::thread::sleep(WORK);
+            done += 1;
+        }
+        started.elapsed() < TIME / 4
+    })?;
+    Ok(done as f64 / started.elapsed().as_secs_f64())
+}
+
+impl Queue<'_> {
+    fn measure(self, cluster: &Running, group: &str, time: Duration) -> Result<Worked> {
+        let leader = cluster.bootstrap();
+        let mut connection = Connection::open(leader)?;
+        set_config(&mut connection, GROUP_RESOURCE, group, "share.auto.offset.reset", "earliest")?;
+        if self.is_ordered {
+            set_config(&mut connection, GROUP_RESOURCE, group, "share.ordering", "key")?;
+        }
+        let members: Vec<_> = (0..WORKERS).map(|number| format!("worker-{number}")).collect();
+        let mut topic_id = Uuid::default();
+        for member in &members {
+            topic_id = self.join(leader, group, member)?;
+        }
+        let started = Instant::now();
+        let work = |member| self.work(leader, request(group, member, topic_id), started + time);
+        let parts: Result<Vec<_>> = std::thread::scope(|scope| {
+            let workers: Vec<_> = members.iter().map(|it| scope.spawn(|| work(it))).collect();
+            workers.into_iter().map(|worker| worker.join().expect("no worker panics")).collect()
+        });
+        let mut sum = Worked { seconds: started.elapsed().as_secs_f64(), ..Worked::default() };
+        for part in parts? {
+            sum.records += part.records;
+            sum.bytes += part.bytes;
+        }
+        Ok(sum)
+    }
+
+    /// Returns the topic's id. A measurement is shorter than a session, so one heartbeat is enough.
+    fn join(self, bootstrap: &str, group: &str, member: &str) -> Result<Uuid> {
+        let mut wire = Wire::connect(bootstrap)?;
+        let coordinator = wire.coordinator(group)?;
+        let request = ShareGroupHeartbeatRequest {
+            group_id: group.into(),
+            member_id: member.into(),
+            subscribed_topic_names: Some(vec![self.topic.into()]),
+            ..Default::default()
+        };
+        let response = Connection::open(&wire.brokers()?[&coordinator])?.call(&request, 1)?;
+        let topic = response.assignment.as_ref().and_then(|it| it.topic_partitions.first());
+        Ok(topic.with_context(|| format!("no assignment: {response:?}"))?.topic_id)
+    }
+
+    /// As Java's consumer, it sends its acknowledgements with its next fetch.
+    fn work(self, leader: &str, mut request: ShareFetchRequest, end: Instant) -> Result<Worked> {
+        let (mut connection, mut worked) = (Connection::open(leader)?, Worked::default());
+        while Instant::now() < end {
+            let response = connection.call(&request, 2)?;
+            ensure!(response.error_code == 0, "a share fetch has failed: {response:?}");
+            request.share_session_epoch += 1;
+            let accepted = &mut request.topics[0].partitions[0].acknowledgement_batches;
+            accepted.clear();
+            for found in response.responses.iter().flat_map(|topic| &topic.partitions) {
+                let errors = (found.error_code, found.acknowledge_error_code);
+                ensure!(errors == (0, 0), "a share fetch has the errors {errors:?}");
+                worked.bytes += found.records.len() as f64;
+                for acquired in &found.acquired_records {
+                    let (first_offset, last_offset) = (acquired.first_offset, acquired.last_offset);
+                    (first_offset..=last_offset).for_each(|_| std::thread::sleep(self.work));
+                    worked.records += (last_offset + 1 - first_offset) as f64;
+                    let acknowledge_types = vec![ACCEPT];
+                    accepted.push(AcknowledgementBatch {
+                        first_offset,
+                        last_offset,
+                        acknowledge_types,
+                    });
+                }
+            }
+        }
+        Ok(worked)
+    }
+}
+
+fn request(group: &str, member: &str, topic_id: Uuid) -> ShareFetchRequest {
+    ShareFetchRequest {
+        group_id: Some(group.into()),
+        member_id: Some(member.into()),
+        max_wait_ms: 100,
+        min_bytes: 1,
+        max_bytes: 50 << 20,
+        max_records: POLL_RECORDS,
+        batch_size: POLL_RECORDS,
+        share_acquire_mode: RECORD_LIMIT,
+        topics: vec![FetchTopic { topic_id, partitions: vec![FetchPartition::default()] }],
+        ..Default::default()
+    }
+}
