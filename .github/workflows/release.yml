@@ -1,4 +1,4 @@
-# Builds archives for Linux and macOS, the Debian packages and the images of a tag such as v0.8.0,
+# Builds archives for Linux and macOS, the Debian packages and the images of a tag such as v0.9.0,
 # and attaches the files to a draft release.
 name: release
 

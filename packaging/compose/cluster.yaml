@@ -23,7 +23,7 @@ x-settings: &settings
   AWS_SECRET_ACCESS_KEY: strandline-secret
 
 x-broker: &broker
-  image: ${STRANDLINE_IMAGE:-strandline:0.8.0}
+  image: ${STRANDLINE_IMAGE:-strandline:0.9.0}
   depends_on: [minio]
   restart: on-failure
   stop_grace_period: 30s

@@ -4,7 +4,7 @@ name: strandline
 
 services:
   broker:
-    image: ${STRANDLINE_IMAGE:-strandline:0.8.0}
+    image: ${STRANDLINE_IMAGE:-strandline:0.9.0}
     build: {context: ../.., target: strandline}
     environment:
       STRANDLINE_LISTENERS: HOST://:9092,CONTAINERS://:29092

@@ -6,6 +6,7 @@ use strandline_admin::acls::{
     self, ALLOW, CLUSTER, DENY, GROUP, Resource, Rule, SUBJECT, TOPIC, TRANSACTIONAL_ID, delete,
     is_host, principal,
 };
+use strandline_admin_api::counted;
 use strandline_admin_api::types::AclOperation;
 use strandline_client::Client;
 
@@ -41,7 +42,7 @@ pub(super) async fn run(arguments: Acl) -> Result<()> {
                 return Ok(changed(format, "nothing was changed, because of --dry-run")?);
             }
             delete(&client, &rules).await?;
-            Ok(changed(format, format!("deleted {} ACLs", rules.len()))?)
+            Ok(changed(format, format!("deleted {}", counted(rules.len(), "ACL")))?)
         }
     }
 }

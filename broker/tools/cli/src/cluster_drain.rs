@@ -6,10 +6,10 @@
 use anyhow::Result;
 use serde_json::json;
 use strandline_admin::departure::{self, Departing};
-use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{
     DrainBroker, GetCluster, Operation, RemoveBroker, ReplaceBroker, UndoDrain,
 };
+use strandline_admin_api::{Reporter, counted};
 
 use super::admin::AdminPort;
 use super::arguments::DepartureTarget;
@@ -36,7 +36,7 @@ impl DepartureTarget {
             }
             None => {
                 let client = self.bootstrap.connect().await?;
-                format!("has {} replicas", departure::replicas(&client, node).await?)
+                format!("has {}", counted(departure::replicas(&client, node).await?, "replica"))
             }
         };
         note(format!("Broker {node} {state}."));

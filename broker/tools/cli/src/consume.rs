@@ -29,6 +29,7 @@ use super::output::note;
 use super::range_notes::note_range;
 use super::selector::SchemaSource;
 use super::slow_read::{self, SlowRead};
+use super::topic_advice::not_found;
 
 /// Timeout of a round of reads at the end of all partitions.
 const WAIT: Duration = Duration::from_millis(500);
@@ -76,15 +77,17 @@ pub(super) async fn partitions_to_read(
     bootstrap: &Bootstrap,
 ) -> Result<Vec<i32>> {
     let in_tenant = topic.split_once('/').filter(|(tenant, _)| Tenant::is_valid(tenant));
-    client.partitions(topic).await.with_context(|| match in_tenant {
-        Some((tenant, name)) => {
-            format!("cannot read `{topic}`: only a user of tenant `{tenant}` can, as `{name}`")
+    match (client.partitions(topic).await, in_tenant) {
+        (Ok(partitions), _) => Ok(partitions),
+        (Err(error), Some((tenant, name))) => Err(error).context(format!(
+            "cannot read `{topic}`: only a user of tenant `{tenant}` can, as `{name}`"
+        )),
+        (Err(error), None) => {
+            let advice =
+                format!("To list the topics: strandline topic{} list", bootstrap.suggested());
+            Err(not_found(client, topic, error, "read", &advice).await)
         }
-        None => {
-            let options = bootstrap.suggested();
-            format!("cannot read `{topic}`; list the topics with: strandline topic{options} list")
-        }
-    })
+    }
 }
 
 /// Prints as a member of a group, until the end or forever.

@@ -13,7 +13,7 @@ use strandline_admin_api::types::{
     CancelCutover, CompareLink, CutOver, DeleteLink, GetLinkInventory, ImportTopics, LinkedState,
     ListLinkDefinitions, ListLinkedTopics, ListLinks, OpenTopic, SetLink, VerifyLinks,
 };
-use strandline_admin_api::{Code, Problem, Secret};
+use strandline_admin_api::{Code, Problem, Secret, counted};
 use strandline_client::ClientProperties;
 
 pub(super) use self::cutover::compared;
@@ -258,7 +258,7 @@ async fn promote(
         for topic in &topics {
             let lag = lags.get(topic).copied().flatten();
             let lag = lag.map_or_else(|| "an unknown number of".to_owned(), |lag| lag.to_string());
-            losses.push(format!("make {topic} writable while it lacks {lag} offsets"));
+            losses.push(format!("make {topic} writable while it lacks {}", counted(lag, "offset")));
         }
         return would(format, losses.join(", "));
     }

@@ -79,6 +79,7 @@ mod tier_setup;
 mod tier_stored;
 mod top;
 mod topic;
+mod topic_advice;
 mod user;
 
 use std::ffi::OsString;
@@ -201,6 +202,24 @@ mod tests {
             assert_eq!(parsed(kafka), parsed(ours));
         }
         assert_eq!(parsed("s consume --topic"), Err(ErrorKind::MissingRequiredArgument));
+    }
+
+    #[test]
+    fn consume_takes_the_bounds_of_replay() {
+        let expanded = |options: &str| {
+            let line = format!("s consume t {options}");
+            let arguments = parse(line.split(' ').map(OsString::from).collect()).unwrap();
+            let Command::Consume(consume) = arguments.command else { panic!("{line}") };
+            format!("{:?}", consume.expanded().unwrap())
+        };
+        assert_eq!(
+            expanded("--from 5 --to @9000"),
+            expanded("--from-offset 5 --until-timestamp 9000")
+        );
+        assert_eq!(
+            expanded("--from 2026-12-01 --to 7"),
+            expanded("--from-timestamp 2026-12-01 --until-offset 7")
+        );
     }
 
     #[test]

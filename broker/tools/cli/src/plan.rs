@@ -4,6 +4,7 @@ use anyhow::Result;
 use serde_json::json;
 use strandline_admin::answer::assignments;
 use strandline_admin::plans::limit_text;
+use strandline_admin_api::counted;
 use strandline_admin_api::types::{self, DeletePlan, GetPlan, ListPlans, SetPlan};
 
 use super::admin::AdminPort;
@@ -34,7 +35,9 @@ pub(super) async fn run(arguments: Plan) -> Result<()> {
             if dry_run {
                 let plans = admin.all(ListPlans::default()).await?;
                 let action = match plans.iter().find(|plan| plan.name == name) {
-                    Some(plan) => format!("change the plan {name} of {} tenants", plan.tenants),
+                    Some(plan) => {
+                        format!("change the plan {name} of {}", counted(plan.tenants, "tenant"))
+                    }
                     None => format!("create the plan {name}"),
                 };
                 return would(format, format!("{action} with [{changes}]"));
@@ -47,7 +50,10 @@ pub(super) async fn run(arguments: Plan) -> Result<()> {
             if dry_run {
                 let tenants = admin.call(GetPlan { name: name.clone() }).await?.tenants;
                 let action = if is_built_in { "reset" } else { "delete" };
-                return would(format, format!("{action} the plan {name} of {tenants} tenants"));
+                return would(
+                    format,
+                    format!("{action} the plan {name} of {}", counted(tenants, "tenant")),
+                );
             }
             let text = format!("{} {name}", if is_built_in { "reset" } else { "deleted" });
             Ok(report(format, &json!({ "plan": name, "is_built_in": is_built_in }), text)?)

@@ -14,6 +14,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::json;
+use strandline_admin_api::counted;
 use strandline_client::ClientError;
 use strandline_dev::{Stop, interrupted};
 use strandline_protocol::ErrorCode;
@@ -30,6 +31,7 @@ use super::expiry::Expiry;
 use super::output::{self, note};
 use super::progress::Progress;
 use super::schema::Encoders;
+use super::topic_advice::{advised, code, not_found};
 
 /// The size of a batch for a user who may not read the topic's limit. It is Java's default.
 const SMALL_BATCH_BYTES: usize = 16 << 10;
@@ -42,8 +44,14 @@ async fn produce(arguments: &Produce) -> Result<ExitCode> {
     let Produce { topic, bootstrap, .. } = arguments;
     let mut reading = Reading::new(arguments)?;
     let client = bootstrap.connect().await?;
-    let partitions = client.partitions(topic).await;
-    let partitions = partitions.map_err(|error| explained(error, topic, bootstrap))?;
+    let partitions = match client.partitions(topic).await {
+        Err(error) if code(&error) == ErrorCode::UnknownTopicOrPartition => {
+            let advice =
+                format!("To create it: strandline topic{} create {topic}", bootstrap.suggested());
+            return Err(not_found(&client, topic, error, "write to", &advice).await);
+        }
+        partitions => partitions.map_err(|error| explained(error, topic))?,
+    };
     if let Some(partition) = arguments.partition {
         check_partition(topic, &partitions, partition)?;
     }
@@ -125,7 +133,7 @@ async fn send_all(
 
 fn report(arguments: &Produce, sender: Sender<'_>, ended: Result<ExitCode>) -> Result<ExitCode> {
     let (topic, tally) = (&arguments.topic, sender.finish());
-    let mut written = format!("{} records written to {topic}", tally.written);
+    let mut written = format!("{} written to {topic}", counted(tally.written, "record"));
     if tally.unanswered > 0 {
         written += &format!(", and {} more may have been", tally.unanswered);
     }
@@ -145,24 +153,14 @@ fn report(arguments: &Produce, sender: Sender<'_>, ended: Result<ExitCode>) -> R
     Ok(printed.map(|()| code)?)
 }
 
-/// Adds a hint to an error. Creating the topic is only suggested if it does not exist.
-fn explained(error: ClientError, topic: &str, bootstrap: &Bootstrap) -> anyhow::Error {
-    let code = match &error {
-        ClientError::Kafka { code, .. } => ErrorCode::from_code(*code),
-        _ => ErrorCode::None,
-    };
-    let text = match code {
-        ErrorCode::UnknownTopicOrPartition => {
-            let options = bootstrap.suggested();
-            format!(
-                "cannot write to `{topic}`; create it with: strandline topic{options} create {topic}"
-            )
-        }
-        ErrorCode::TopicAuthorizationFailed => format!(
-            "no permission to write to `{topic}`, or there is no such topic. An administrator can allow it with \
-             strandline acl allow USER --producer --topic {topic}"
-        ),
-        _ => format!("cannot write to `{topic}`"),
-    };
-    anyhow::Error::new(error).context(text)
+/// Adds a hint to an error.
+fn explained(error: ClientError, topic: &str) -> anyhow::Error {
+    if code(&error) != ErrorCode::TopicAuthorizationFailed {
+        return anyhow::Error::new(error).context(format!("cannot write to `{topic}`"));
+    }
+    let text = format!("no permission to write to `{topic}`, or there is no such topic");
+    let advice = format!(
+        "An administrator can allow it: strandline acl allow USER --producer --topic {topic}"
+    );
+    advised(&anyhow::Error::new(error).context(text), &advice)
 }

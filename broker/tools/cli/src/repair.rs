@@ -6,6 +6,7 @@ use std::ops::Range;
 use anyhow::{Context as _, Result, bail};
 use serde_json::json;
 use strandline_admin::repair;
+use strandline_admin_api::counted;
 use strandline_admin_api::types::{Repair, RepairPartition};
 
 use super::admin::AdminPort;
@@ -56,7 +57,10 @@ fn show_damage(request: &RepairPartition, found: &Repair, format: DataFormat) ->
     let RepairPartition { name, partition, force, .. } = request;
     let mut lines = Vec::new();
     if found.repaired_offsets > 0 {
-        lines.push(format!("restored {} offsets from other copies", found.repaired_offsets));
+        lines.push(format!(
+            "restored {} from other copies",
+            counted(found.repaired_offsets, "offset")
+        ));
     }
     for range in &found.damaged {
         lines.push(format!("{name}-{partition} is damaged from {} to {}", range.start, range.end));
@@ -67,7 +71,10 @@ fn show_damage(request: &RepairPartition, found: &Repair, format: DataFormat) ->
     }
     if !found.damaged.is_empty() && (found.obstacles.is_empty() || *force) {
         let lost: i64 = found.damaged.iter().map(|range| range.end - range.start).sum();
-        lines.push(format!("discarding at most {lost} offsets; all other offsets are kept"));
+        lines.push(format!(
+            "discarding at most {}; all other offsets are kept",
+            counted(lost, "offset")
+        ));
         for obstacle in &found.obstacles {
             lines.push(format!(
                 "a copy may exist, and may serve them again if it returns: {obstacle}"

@@ -15,6 +15,7 @@ use std::time::Instant;
 
 use anyhow::{Result, bail, ensure};
 use serde_json::json;
+use strandline_admin_api::counted;
 use strandline_client::{Client, Offsets};
 
 use self::history::History;
@@ -76,7 +77,7 @@ pub(super) async fn run(arguments: Replay) -> Result<()> {
     match replayed {
         Some(records) => {
             to.finish().await?;
-            note(format!("{records} records replayed"));
+            note(format!("{} replayed", counted(records, "record")));
             result(arguments.output.output, &json!({ "topic": topic, "records": records }))?;
             selector.finish()
         }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use serde_json::json;
 use strandline_admin::units::{duration, size};
+use strandline_admin_api::counted;
 use strandline_admin_api::types::{
     AcknowledgeTable, DropTable, GetTable, GetTableCatalog, ICEBERG_PATH, ListTables, Table,
     TableDetails, TableState,
@@ -63,7 +64,10 @@ pub(super) async fn run(arguments: arguments::Table) -> Result<()> {
             admin.call(DropTable { topic: topic.clone(), dry_run: Some(true) }).await?;
             let table = admin.call(GetTable { topic }).await?.table;
             let Table { namespace, name, rows, .. } = table;
-            output::would(format, format!("drop the table {namespace}.{name} with {rows} rows"))
+            output::would(
+                format,
+                format!("drop the table {namespace}.{name} with {}", counted(rows, "row")),
+            )
         }
         TableCommand::Drop { topic, yes, .. } => drop(&admin, topic, yes, format).await,
     }
@@ -239,7 +243,10 @@ async fn drop(admin: &AdminPort, topic: String, yes: bool, format: DataFormat) -
     let loss =
         if is_off { "" } else { " Only the records that the topic still has will come back." };
     ensure!(
-        yes || confirm(&format!("Drop the table {name} with {} rows?{loss}", table.rows)),
+        yes || confirm(&format!(
+            "Drop the table {name} with {}?{loss}",
+            counted(table.rows, "row")
+        )),
         "nothing was changed; add --yes to drop the table {name}"
     );
     admin.call(DropTable { topic: topic.clone(), dry_run: None }).await?;

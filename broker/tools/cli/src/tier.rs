@@ -9,7 +9,7 @@ use strandline_admin_api::types::{
     AdoptStore, CancelTierMove, CreateRestorePoint, CreatedRestorePoint, ListObjects, MoveTier,
     OffloadTopic, Operation, Verification, VerifyTier,
 };
-use strandline_admin_api::{Limit, Paged as _};
+use strandline_admin_api::{Limit, Paged as _, counted};
 use strandline_client::Client;
 
 use super::admin::AdminPort;
@@ -41,7 +41,7 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         TierCommand::Objects { topic, admin } => {
             let request = ListObjects { topic, ..Default::default() };
             let count = objects(&bootstrap.admin(admin).await?, request, format).await?;
-            note(format!("{count} objects"));
+            note(counted(count, "object"));
             Ok(())
         }
         TierCommand::Verify { topic, admin, .. } => {
@@ -300,5 +300,5 @@ async fn show(client: &Client, topic: &str, partition: i32, format: DataFormat) 
     }
     line(format!("  local      [{}, {})", offsets.local_start, offsets.end))?;
     let only_local = offsets.end - offsets.tiered_end.unwrap_or(offsets.start);
-    Ok(line(format!("  not in the object store yet: {} offsets", only_local.max(0)))?)
+    Ok(line(format!("  not in the object store yet: {}", counted(only_local.max(0), "offset")))?)
 }

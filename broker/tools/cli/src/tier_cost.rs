@@ -105,7 +105,7 @@ async fn note_left_out(admin: &AdminPort, costs: &[TopicCost]) {
     if let Some(topics) = topics {
         note(format!(
             "The estimate leaves out topics that have no segment in the store yet: {topics}. A \
-             tiered topic uploads one at segment.bytes or segment.ms."
+             tiered topic uploads one when it is full (segment.bytes), or after tier.seal.max.age."
         ));
     }
 }
@@ -144,7 +144,7 @@ fn counted_requests(jobs: &[JobCost], estimated: &[TopicCost]) -> Vec<TopicCost>
 fn note_prices(Prices { storage, put, get, transfer }: &Prices) {
     let transfer = transfer.map(|price| format!(", transfer {price} per GB")).unwrap_or_default();
     note(format!(
-        "prices (tier.price.*): storage {storage} per GB and month, put {put} and get {get} per \
+        "prices in US dollars, unless tier.price.* has others: storage {storage} per GB and month, put {put} and get {get} per \
          1,000 requests{transfer}"
     ));
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde_json::json;
 use strandline_admin::tier_cost::GIGABYTE;
+use strandline_admin_api::counted;
 use strandline_backup::{Completeness, date, point_date};
 use strandline_bucket::S3Bucket;
 use strandline_protocol::clock::{Clock, SystemClock};
@@ -133,7 +134,7 @@ fn show(plan: &RecoveryPlan, format: DataFormat) -> Result<()> {
         bytes as f64 / GIGABYTE
     ));
     if erased > 0 {
-        note(format!("Left out: {erased} objects of erased topics."));
+        note(format!("Left out: {} of erased topics.", counted(erased, "object")));
     }
     if incomplete_points > 0 {
         note(format!("Left out: {incomplete_points} older restore points, whose tails are gone."));

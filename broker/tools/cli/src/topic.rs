@@ -8,6 +8,7 @@ use strandline_admin::answer::{assignment, check_partition, error_code};
 use strandline_admin::extents::extents;
 use strandline_admin::previews::{Preview, warning_of_creation};
 use strandline_admin::topics::{self, SET_ON_TOPIC};
+use strandline_admin_api::counted;
 use strandline_admin_api::types::{
     CloneTopic, DeletingChange, ForgetValues, RepairPartition, StoredTopic, UndeleteTopic,
 };
@@ -144,7 +145,10 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
                                 json!({ "topic": name, "partitions": count, "existed": true });
                             return Ok((
                                 result,
-                                format!("{name} exists already, with {count} partitions"),
+                                format!(
+                                    "{name} exists already, with {}",
+                                    counted(count, "partition")
+                                ),
                             ));
                         }
                         count => count?,
@@ -152,8 +156,9 @@ async fn with_brokers(client: &Client, command: TopicCommand, format: DataFormat
                 warning_of_creation(&name, &set).into_iter().for_each(note);
                 // The user may be allowed to create the topic but not to describe it.
                 let count = (count >= 0).then_some(count);
-                let with =
-                    count.map(|count| format!(" with {count} partitions")).unwrap_or_default();
+                let with = count
+                    .map(|count| format!(" with {}", counted(count, "partition")))
+                    .unwrap_or_default();
                 Ok((json!({ "topic": name, "partitions": count }), format!("created {name}{with}")))
             };
             report_each(format, names, create).await
@@ -204,7 +209,10 @@ async fn empty(
         let offsets = topics::empty(client, &name, dry_run).await?;
         let verb = if dry_run { "would delete" } else { "deleted" };
         let result = json!({ "topic": name, "offsets": offsets, "dry_run": dry_run });
-        Ok(with_loss((result, format!("{verb} {offsets} offsets of {name}")), &preview))
+        Ok(with_loss(
+            (result, format!("{verb} {} of {name}", counted(offsets, "offset"))),
+            &preview,
+        ))
     };
     report_each(format, names, empty).await
 }
@@ -383,7 +391,7 @@ impl Change {
         if let Some(count) = *partitions {
             topics::add_partitions(client, name, count, *dry_run).await?;
             let has = if *dry_run { "would have" } else { "has" };
-            lines.push(format!("{name} {has} {count} partitions"));
+            lines.push(format!("{name} {has} {}", counted(count, "partition")));
         }
         let configs: BTreeMap<_, _> = configs.iter().cloned().collect();
         let result = json!({ "topic": name, "partitions": partitions, "configs": configs, "dry_run": dry_run });

@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde_json::json;
 use strandline_admin::{acls, rights, users};
-use strandline_admin_api::Secret;
 use strandline_admin_api::types::RotatePassword;
+use strandline_admin_api::{Secret, counted};
 use strandline_client::Client;
 
 use super::admin::AdminPort;
@@ -58,8 +58,10 @@ pub(super) async fn run(arguments: User) -> Result<()> {
         }
         UserCommand::Delete { name, acls: true, .. } => {
             let count = users::delete_with_acls(&target.connect().await?, &name).await?;
-            let text =
-                format!("deleted {name} and {count} ACLs; the brokers close its connections");
+            let text = format!(
+                "deleted {name} and {}; the brokers close its connections",
+                counted(count, "ACL")
+            );
             Ok(report(format, &json!({ "user": name, "acls": count }), text)?)
         }
         UserCommand::Delete { name, acls: false, .. } => {
@@ -92,7 +94,7 @@ async fn deletion(client: &Client, name: &str, with_acls: bool) -> Result<String
         return Ok(format!("delete the user {name}, and keep its ACLs"));
     }
     let count = acls::list(client, Some(&format!("User:{name}"))).await?.len();
-    Ok(format!("delete the user {name} and {count} ACLs"))
+    Ok(format!("delete the user {name} and {}", counted(count, "ACL")))
 }
 
 /// Reads a password from standard input; from a terminal without showing it.

@@ -114,7 +114,7 @@ fn linked_topic(site: &Site) -> Result<()> {
 fn local_commands(site: &Site) -> Result<()> {
     let api = site.anonymous();
     let made = api.command("topic clone secret local")?.output()?;
-    ensure!(made.starts_with("local has 1 partitions with 1 offsets"), "{made}");
+    ensure!(made.starts_with("local has 1 partition with 1 offset"), "{made}");
     let status =
         api.command("status --command-config admin.properties")?.dir(&site.dir).output()?;
     ensure!(status.starts_with("up "), "{status}");

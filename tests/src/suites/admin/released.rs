@@ -48,7 +48,7 @@ pub(super) fn run(run: &Run) -> Result<()> {
         command(&format!("topic create {topic} -b {}", at.bootstrap())).output()?;
         command(&format!("produce {topic} -b {}", at.bootstrap())).input("one\n").output()?;
     }
-    says("topic clone orders copy", "copy has 1 partitions with 1 offsets")?;
+    says("topic clone orders copy", "copy has 1 partition with 1 offset")?;
     for words in STEADY {
         let (then, now) = (former(words)?, Api::new(broker.admin()).command(words)?.output()?);
         ensure!(
@@ -68,7 +68,7 @@ pub(super) fn run(run: &Run) -> Result<()> {
     says("tier snapshot", "can be restored")?;
     says("tier snapshots", "TIME METADATA-INDEX BYTES\n2")?;
     command(&format!("topic delete copy -b {}", broker.bootstrap())).output()?;
-    says("topic undelete copy", "copy has 1 partitions with 1 offsets")?;
+    says("topic undelete copy", "copy has 1 partition with 1 offset")?;
     says(
         &format!("link create old --from {} --topics l*", source.bootstrap()),
         "created link old",

@@ -121,7 +121,7 @@ fn typing(shell: &Shell, dir: &Path) -> Result<()> {
         Ok(shell.run("consume typed")? == "{\"a\":\"1\",\"b\":\"2\"}\n")
     });
     let shown = String::from_utf8(script.wait_with_output()?.stdout)?;
-    ensure!(shown.contains("1 records written") && !shown.contains("per second"), "{shown}");
+    ensure!(shown.contains("1 record written") && !shown.contains("per second"), "{shown}");
     arrived
 }
 

@@ -27,8 +27,7 @@ pub(crate) fn count(number: impl ToString) -> String {
 
 /// A number with its noun, such as `1 topic` and `2 topics`.
 pub(crate) fn counted(number: impl ToString, noun: &str) -> String {
-    let number = count(number);
-    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+    strandline_admin_api::counted(count(number), noun)
 }
 
 pub(crate) fn record_rate(records: f64) -> String {

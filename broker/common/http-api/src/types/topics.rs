@@ -258,6 +258,11 @@ impl StoredTopic {
 impl fmt::Display for StoredTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, partitions, offsets, as_of, .. } = self;
-        write!(f, "{name} has {partitions} partitions with {offsets} offsets, as of {as_of}")
+        let partitions = crate::counted(partitions, "partition");
+        write!(
+            f,
+            "{name} has {partitions} with {}, as of {as_of}",
+            crate::counted(offsets, "offset")
+        )
     }
 }

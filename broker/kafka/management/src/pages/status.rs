@@ -5,8 +5,7 @@ use std::fmt::{self, Write as _};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use strandline_admin_api::types::{BrokerStatus, GetHealth, GetStatus, Health};
-use strandline_admin_api::{Client, Code, Result};
-use strandline_settings::humane_bytes;
+use strandline_admin_api::{Client, Code, Result, counted};
 
 use super::health;
 use crate::units::duration;
@@ -72,11 +71,13 @@ fn figures(status: &BrokerStatus) -> String {
         format!("disk        {} free, {}", bytes(status.disk_free_bytes), until_full(status)),
         disk_use(status),
         format!(
-            "journal     {} live, {} dead, {} files, space level {}",
-            bytes(status.journal_live_bytes),
-            bytes(status.journal_dead_bytes),
-            status.journal_files.unwrap_or(0),
-            status.journal_space_level.unwrap_or(0),
+            "journal     {}, {}",
+            counted(status.journal_files.unwrap_or(0), "file"),
+            match status.journal_space_level.unwrap_or(0) {
+                0 => "with room for new records",
+                1 => "too full for producers",
+                _ => "too full for producers and replication",
+            },
         ),
         format!("tier        {}", tier(status)),
     ];
@@ -99,8 +100,9 @@ fn figures(status: &BrokerStatus) -> String {
         format!("            {}: {used} of {limit}", pool.name)
     }));
     let slowest = status.slowest.iter();
-    let slowest: Vec<String> =
-        slowest.map(|it| format!("{} {:.1} ms ({})", it.api, it.mean_ms, it.requests)).collect();
+    let slowest: Vec<String> = slowest
+        .map(|it| format!("{} {:.1} ms ({})", it.api, it.mean_ms, counted(it.requests, "request")))
+        .collect();
     lines.push(format!(
         "slowest     {}",
         if slowest.is_empty() { "no requests yet".to_owned() } else { slowest.join(", ") }
@@ -199,7 +201,7 @@ pub(super) fn humane(value: f64) -> String {
     #[expect(clippy::cast_possible_truncation, reason = "bytes on a screen")]
     let whole = value as i64;
     if whole < 10 << 10 {
-        return humane_bytes(whole);
+        return format!("{whole} B");
     }
     let (value, unit) = match value {
         big if big >= (1_u64 << 30) as f64 => (big / (1_u64 << 30) as f64, "GiB"),
@@ -251,7 +253,7 @@ mod tests {
             ..BrokerStatus::default()
         };
         let page = StatusPage { status, health: None }.to_string();
-        assert!(page.contains("Fetch 500.0 ms (1)"), "{page}");
+        assert!(page.contains("Fetch 500.0 ms (1 request)"), "{page}");
         assert!(page.contains("  WARN disk is slow"), "{page}");
         assert!(page.contains("  the store is unavailable"), "{page}");
         assert!(page.starts_with("up 5 min"), "{page}");

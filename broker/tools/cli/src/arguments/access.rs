@@ -81,8 +81,10 @@ pub(crate) enum AclCommand {
         resources: AclResources,
     },
     /// Allow a user to perform operations on resources
+    #[command(override_usage = "strandline acl allow [OPTIONS] <USER> [OPERATIONS]...")]
     Allow(AclRule),
     /// Deny a user operations on resources; this overrides any ACL that allows them
+    #[command(override_usage = "strandline acl deny [OPTIONS] <USER> [OPERATIONS]...")]
     Deny(AclRule),
     /// Delete all ACLs that match the filters
     #[command(group = clap::ArgGroup::new("selection").required(true).multiple(true).args(["user", "topic", "group", "transactional_id", "subject", "cluster"]))]

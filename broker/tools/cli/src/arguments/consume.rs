@@ -4,6 +4,7 @@ use clap::{Args, ValueEnum};
 use strandline_admin::timestamp::timestamp;
 
 use super::filter::Filter;
+use super::replay::{Bound, Position};
 use super::{Bootstrap, DataFormat};
 use crate::record_format::RecordFormat;
 
@@ -20,6 +21,14 @@ pub(crate) struct Consume {
     /// or @TIME. `-o json` is short for --output json
     #[arg(long, short, value_parser = short, allow_hyphen_values = true)]
     pub(crate) offset: Vec<Short>,
+    /// Start at this offset, age (1h) or date, as in `replay`
+    #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Bound::parse, allow_hyphen_values = true)]
+    #[arg(conflicts_with_all = ["from_offset", "from_timestamp", "from_beginning", "group"])]
+    from: Option<Bound>,
+    /// Stop before this offset, age or date
+    #[arg(long, value_name = "TIME-or-OFFSET", value_parser = Bound::parse)]
+    #[arg(conflicts_with_all = ["until_offset", "until_timestamp", "group"])]
+    to: Option<Bound>,
     /// Start at this offset; a negative value counts from the end
     #[arg(long, allow_hyphen_values = true, conflicts_with_all = ["from_timestamp", "group"])]
     pub(crate) from_offset: Option<i64>,
@@ -128,8 +137,18 @@ fn short(text: &str) -> Result<Short, String> {
 }
 
 impl Consume {
-    /// Replaces `-o` with the options that it stands for. Only [`Short::End`] remains.
+    /// Replaces `--from`, `--to` and `-o` with the options that they stand for. Only [`Short::End`] remains.
     pub(crate) fn expanded(mut self) -> anyhow::Result<Self> {
+        for (bound, offset, time) in [
+            (self.from.take(), &mut self.from_offset, &mut self.from_timestamp),
+            (self.to.take(), &mut self.until_offset, &mut self.until_timestamp),
+        ] {
+            match bound.map(|bound| bound.position) {
+                Some(Position::Offset(at)) => *offset = Some(at),
+                Some(Position::Time(at)) => *time = Some(at),
+                None => {}
+            }
+        }
         self.offset.clone().into_iter().try_for_each(|short| self.expand(short))?;
         anyhow::ensure!(
             !self.all_in_range || self.times().is_some(),

@@ -79,7 +79,7 @@ pub(crate) enum Position {
 }
 
 impl Bound {
-    fn parse(text: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
         let position = match text.parse() {
             Ok(offset) => Position::Offset(offset),
             Err(_) => Position::Time(timestamp(text.trim_start_matches('@'))?),

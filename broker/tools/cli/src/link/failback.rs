@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
+use strandline_admin_api::counted;
 use strandline_link::Definition;
 use strandline_link::failback::{Difference, Failback, Loss, Step};
 
@@ -87,7 +88,10 @@ impl Work<'_> {
         let differences = self.failback.compare().await?;
         let rows = self.list(&differences, Some(&mut saved)).await?;
         for (path, records) in saved.finish()? {
-            changed(self.format, format!("saved {records} records in {}", path.display()))?;
+            changed(
+                self.format,
+                format!("saved {} in {}", counted(records, "record"), path.display()),
+            )?;
         }
         self.take(&self.failback.linking(&differences)).await?;
         changed(self.format, format!("{topic} follows the other cluster"))?;

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_admin::json_record::{Data, JsonRecord};
+use strandline_admin_api::counted;
 use strandline_input::Record;
 use tokio::sync::mpsc;
 
@@ -59,7 +60,10 @@ impl DryRun {
                 "expired": expired, "first": first,
             })),
         };
-        let summary = format!("{checked} records checked, and none written because of --dry-run");
+        let summary = format!(
+            "{} checked, and none written because of --dry-run",
+            counted(checked, "record")
+        );
         ended.with_context(|| summary.clone())?;
         note(summary);
         if expired > 0 {

@@ -85,9 +85,8 @@ impl<'a> Sender<'a> {
             }
             outcome = outcome.and(result);
         }
-        let Produce { topic, bootstrap, .. } = self.arguments;
         outcome
-            .map_err(|error| explained(error, topic, bootstrap))
+            .map_err(|error| explained(error, &self.arguments.topic))
             .with_context(|| format!("{} or a later one", round.place))?;
         (self.tally.left_out, self.tally.expiry) = (round.left_out, round.expiry);
         Ok(())

@@ -14,6 +14,7 @@ use super::request::Request;
 use crate::arguments::Bootstrap;
 use crate::group::{committed, delete};
 use crate::output::note;
+use crate::topic_advice::not_found;
 
 /// The cluster aborts a transaction that stays open for this long.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -44,12 +45,16 @@ impl IntoTopic {
         bootstrap: &Bootstrap,
     ) -> Result<Self> {
         let (from, count) = (request.topic.clone(), partitions.len());
-        let existing = client.partitions(into).await.with_context(|| {
-            let options = bootstrap.suggested();
-            format!(
-                "cannot write to `{into}`; create it with: strandline topic{options} create {into} --partitions {count}"
-            )
-        })?;
+        let existing = match client.partitions(into).await {
+            Ok(existing) => existing,
+            Err(error) => {
+                let options = bootstrap.suggested();
+                let advice = format!(
+                    "To create it: strandline topic{options} create {into} --partitions {count}"
+                );
+                return Err(not_found(&client, into, error, "write to", &advice).await);
+            }
+        };
         ensure!(
             partitions.iter().all(|partition| existing.contains(partition)),
             "cannot replay into {into}: it has {} partitions and {from} has {count}, but each \
