@@ -86,7 +86,7 @@ pub struct Broker {
     pub clients: Arc<Clients>,
     pub transactions: TransactionCoordinator,
     /// Unfinished records of share groups, in the partitions that this broker leads.
-    pub(crate) shares: Arc<SharePartitions>,
+    pub shares: Arc<SharePartitions>,
     pub(crate) share_sessions: ShareSessions,
     pub(crate) tier: Option<Arc<Tier>>,
     pub(crate) restore_points: Option<Arc<RestorePoints>>,

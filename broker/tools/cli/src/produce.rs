@@ -25,7 +25,7 @@ use self::dry_run::DryRun;
 use self::reading::Reading;
 use self::sender::Sender;
 use super::answer::check_partition;
-use super::arguments::{Bootstrap, Input, Produce};
+use super::arguments::{Input, Produce};
 use super::configs::topic_value;
 use super::expiry::Expiry;
 use super::output::{self, note};

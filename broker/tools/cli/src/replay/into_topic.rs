@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use strandline_admin::configs::topic_value;
 use strandline_admin::offsets::committed_with_metadata;
 use strandline_client::{Client, EARLIEST, LATEST, OffsetQuery, Offsets, TransactionalProducer};
