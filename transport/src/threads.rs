@@ -1,7 +1,7 @@
 //! The threads of the lanes, each with a runtime of its own.
 //!
 //! A packet passes through the tasks of its socket, its connection and its stream. On a pool, each
-//! step would wake another thread (ADR 0032).
+//! step would wake another thread.
 
 use std::cell::Cell;
 use std::io;

@@ -1,4 +1,4 @@
-//! The producers that `replication.path=store` holds back, or would (ADR 0059).
+//! The producers that `replication.path=store` holds back, or would (ADR 0047).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The zones in which a topic wants its leaders (ADR 0048).
+//! The zones in which a topic wants its leaders (ADR 0047).
 //!
 //! They act only through the order of a partition's replicas, which placement and the balancer
 //! set. Elections follow that order and know nothing of zones, so the two cannot disagree.

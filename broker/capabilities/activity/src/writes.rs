@@ -1,4 +1,4 @@
-//! What a connection produces, and whether it can keep its rate while each request waits (ADR 0059).
+//! What a connection produces, and whether it can keep its rate while each request waits (ADR 0047).
 //!
 //! A producer has few requests in flight, each with one batch per partition. Its batches grow while it
 //! waits, but only up to its `batch.size`, which a broker cannot see. The largest batch so far stands

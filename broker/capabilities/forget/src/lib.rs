@@ -1,4 +1,4 @@
-//! Physically removes the values that compaction drops, and verifies that they are gone (ADR 0042).
+//! Physically removes the values that compaction drops, and verifies that they are gone (ADR 0020).
 //!
 //! A value is *replaced* once a tombstone or a newer record with its key follows it in its partition.
 //! Every copy of records has a *clean end*: no record below that offset replaces a value in the

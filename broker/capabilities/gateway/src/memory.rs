@@ -3,7 +3,7 @@
 //! The Kafka requests that an HTTP request sends need memory of the same pools. So HTTP never takes
 //! all of a pool, and never waits in its queue: it would hold up those requests, and Kafka's clients.
 //!
-//! Bodies cannot block each other (ADR 0058). Those that are arriving share three eighths of the
+//! Bodies cannot block each other (ADR 0049). Those that are arriving share three eighths of the
 //! pool, and no request counts as more than a quarter, so the first one in [`Turns`] gets all that it
 //! needs once the requests before it have ended. A request that has had its turn must not wait again.
 

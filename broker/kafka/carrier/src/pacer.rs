@@ -1,4 +1,4 @@
-//! Decides which frames wait for a carrier, so that those which go directly anyway do not (ADR 0059).
+//! Decides which frames wait for a carrier, so that those which go directly anyway do not (ADR 0047).
 //!
 //! Time passes in windows, each of which can become one carrier. A frame waits if its window, or the
 //! one before it, has enough bytes. That alone would oscillate with producers that send less while

@@ -1,4 +1,4 @@
-//! Decides which batches of a partition its leader packs (ADR 0055). No I/O.
+//! Decides which batches of a partition its leader packs (ADR 0032). No I/O.
 
 use std::ops::Range;
 

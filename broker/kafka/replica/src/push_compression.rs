@@ -1,4 +1,4 @@
-//! Compresses a partition's records for its followers, once for all of them (ADR 0041).
+//! Compresses a partition's records for its followers, once for all of them (ADR 0032).
 //!
 //! Followers are served at different moments, and so get different ranges. Records are therefore
 //! compressed in small pieces, and a later range reuses each piece that lies within it.

@@ -1,5 +1,5 @@
 //! Counts how often replication visits a partition. The counts must follow the number of
-//! partitions that change, not the number that exist (ADR 0060).
+//! partitions that change, not the number that exist.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

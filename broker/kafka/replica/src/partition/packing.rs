@@ -1,4 +1,4 @@
-//! Packs the batches of producers and links before they are appended (ADR 0055).
+//! Packs the batches of producers and links before they are appended (ADR 0032).
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //!
 //! Compaction, links, repairs and restores store empty batches. Some clients cannot read them: kafka-go
 //! panics at two in a row, and KafkaJS does not advance past a response without records. Consumers
-//! therefore get one only if no records follow (ADR 0052).
+//! therefore get one only if no records follow (ADR 0030).
 
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::fetch_response::PartitionData;
