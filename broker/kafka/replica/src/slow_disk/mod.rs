@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use strandline_metadata::level;
 use strandline_metadata::records::SetConfigs;
+use strandline_metadata::{NO_BROKER, level};
 use strandline_settings::own_settings::BALANCER_SLOW_DISK_ENABLE;
 use tokio::time::timeout;
 
@@ -63,8 +63,10 @@ impl Replication {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let (count, own) = journal.last_write();
             let is_suspect = DiskJudge::needs_peers(own) || self.slow_disk().is_some();
+            // The Raft log is on the same disk, so a lost controller can mean that it hangs.
+            let is_suspect = is_suspect || self.metadata().controller_id() == NO_BROKER;
             if is_suspect && self.has_level() {
-                // Without writes, neither a slow disk nor its recovery would show.
+                // Without writes, neither a slow or hung disk nor its recovery would show.
                 journal.probe();
             }
             if std::mem::replace(&mut judged, count) == count {

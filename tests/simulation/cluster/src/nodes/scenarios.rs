@@ -25,6 +25,7 @@ pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_dis
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
+pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
 pub(super) const INVARIANT: History = History { name: "invariant", run: invariant };
 
@@ -176,6 +177,25 @@ fn slow_link() {
 #[test]
 fn a_broker_that_refuses_its_clients_over_a_slow_link_is_replaced() {
     SLOW_LINK.check(1, 1);
+}
+
+fn idle_hung_disk() {
+    let mut cluster = healthy(4);
+    let controller = cluster.controller().unwrap();
+    let hung = controller % 4 + 1;
+    cluster.inject(Fault::Idle, seconds(40));
+    cluster.run_for(seconds(20));
+    cluster.inject(Fault::HungDisk(hung), seconds(20));
+    // A change of the metadata, which only its Raft log has to write.
+    cluster.product.drained = Some(id(hung));
+    cluster.send(controller, DrainBroker { broker: id(hung), dry_run: None });
+    cluster.await_topology("it is fenced", seconds(15), |it| !it.is_live(id(hung), None));
+    cluster.finish();
+}
+
+#[test]
+fn a_hung_disk_is_noticed_without_appends() {
+    IDLE_HUNG_DISK.check(1, 2);
 }
 
 fn cut_followers() {
