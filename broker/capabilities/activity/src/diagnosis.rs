@@ -275,9 +275,18 @@ impl Evidence {
             "Offset {offset} holds back {topic}-{partition}. It has been the oldest unfinished record \
              for {age} (deliveries: {deliveries}, records waiting for it: {waiting}). {others}"
         );
+        let cause = if hold.is_dead_letter {
+            "It waits for the dead-letter queue. `strandline cluster status` says if that is failing."
+                .to_owned()
+        } else if hold.delay_ms > 0 {
+            let delay = span(Duration::from_millis(hold.delay_ms));
+            format!("A worker has released it, and share.release.delay.ms ends in {delay}.")
+        } else {
+            "Check why the workers do not finish that record.".to_owned()
+        };
         let advice = format!(
-            "Check why the workers do not finish that record. Inspect it with `strandline consume \
-             {topic} --partition {partition} --from-offset {offset} -n 1`.{remedy}"
+            "{cause} Unless compaction has removed it, `strandline consume {topic} --partition \
+             {partition} --from-offset {offset} -n 1` shows it.{remedy}"
         );
         finding(Cause::HeldPartition, None, message, &advice)
     }

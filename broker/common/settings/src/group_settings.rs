@@ -194,7 +194,7 @@ settings! {
         };
     GROUP_SHARE_RELEASE_DELAY_MAX_MS: i32 = Group "share.release.delay.max.ms",
         "If this is above `share.release.delay.ms`, that delay doubles with each delivery of a \
-         record until it reaches this value. Otherwise the delay is fixed." {
+         record until it reaches this value. Otherwise, or if that delay is 0, it is fixed." {
             default: Fallback::Text("0"),
             unit: Unit::Milliseconds,
             validator: Validator::Between(0, 43_200_000),

@@ -152,6 +152,10 @@ objects! {
         deliveries: i32,
         /// How long it has been the oldest.
         age_ms: u64,
+        /// What is left of its delay, if a worker has released it.
+        delay_ms: u64,
+        /// Whether it waits to be written to the dead-letter queue.
+        is_dead_letter: bool,
         /// The records that cannot be delivered before it is finished, as far as they were read.
         waiting: i64,
         /// Whether other keys wait too, because `share.partition.max.record.locks` is reached.

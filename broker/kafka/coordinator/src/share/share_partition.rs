@@ -11,7 +11,7 @@
 //! delivered once. That offset is advanced ahead of the actual deliveries, so first deliveries need
 //! no write. A delivery is therefore counted before it happens: a new leader never delivers a
 //! record more often than the limit, but a leader crash can cost a record one of its delivery
-//! attempts.
+//! attempts. An ordered group stores every delivery, so its waiting records lose no attempt.
 //!
 //! **Redeliveries.** One record may make its consumers fail, so that they release other records
 //! along with it. From half of the delivery limit onwards, fewer records are delivered together
@@ -221,7 +221,9 @@ impl SharePartition {
     pub fn to_record(&self) -> SharePartitionRecord {
         let mut runs: Vec<ShareRun> = Vec::new();
         for (first, run) in &self.runs {
-            let deliveries = if run.state == State::Done { DONE } else { run.deliveries.max(1) };
+            let counted = i16::from(*first < self.counted);
+            let deliveries =
+                if run.state == State::Done { DONE } else { run.deliveries.max(counted) };
             let failure = if let State::Dead(failure) = run.state { failure as i8 } else { 0 };
             let same = runs.pop_if(|last| (last.deliveries, last.failure) == (deliveries, failure));
             let mut left = run.end - first + same.map_or(0, |last| i64::from(last.count));
@@ -233,7 +235,8 @@ impl SharePartition {
             }
         }
         // The counted offset covers them.
-        runs.pop_if(|last| (last.deliveries, last.failure) == (1, 0));
+        let implied = i16::from(self.end <= self.counted);
+        runs.pop_if(|last| (last.deliveries, last.failure) == (implied, 0));
         SharePartitionRecord {
             epoch: self.epoch,
             start_offset: self.start,
@@ -387,8 +390,10 @@ impl SharePartition {
             if batch.is_hidden || (self.limits.is_ordered && batch.key == RecordKey::Unread) {
                 continue;
             }
+            let is_alone = batch.key == RecordKey::Unreadable;
             while let Some((first, available)) = self.next_available(batch) {
                 let allowed = self.allowed(available, acquired.is_empty());
+                let allowed = if is_alone { allowed.min(1) } else { allowed };
                 let count = if amount.is_exact { allowed.min(left) } else { allowed };
                 if count <= 0 {
                     break 'batches;
@@ -412,12 +417,12 @@ impl SharePartition {
                     }
                     _ => acquired.push(Acquired { first_offset: first, last_offset, deliveries }),
                 }
-                if self.is_troublesome(deliveries - 1) {
+                if is_alone || self.is_troublesome(deliveries - 1) {
                     break 'batches;
                 }
             }
         }
-        if self.end > self.counted && !acquired.is_empty() {
+        if self.end > self.counted && !acquired.is_empty() && !self.limits.is_ordered {
             self.counted = self.end + COUNTED_AHEAD;
             self.is_changed = true;
         }

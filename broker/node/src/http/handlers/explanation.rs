@@ -46,17 +46,11 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
     let asked = lagging.map(|(topic, partition, _)| (&*topic.name, *partition, Asked::LastStable));
     let (stable, (throttled, mut unchecked)) = tokio::join!(lookup(&client, asked), throttled(cx));
     let (stable, transactions) = (stable.map_err(failed)?, open_transactions(cx)?);
-    let (owners, mut holds) = (owners(&described), HashMap::new());
-    if described.kind == Kind::Share {
-        let list = ListHeldPartitions { group: request.group.clone(), ..Default::default() };
-        match tokio::time::timeout(BROKER_TIMEOUT, all_held(cx, &list)).await {
-            Ok(Ok(held)) => {
-                holds.extend(held.into_iter().map(|it| ((it.topic.clone(), it.partition), it)))
-            }
-            _ => unchecked
-                .push("Not all brokers reported whether records wait for their key.".into()),
-        }
-    }
+    let (owners, holds) = (owners(&described), holds(cx, &request, described.kind).await);
+    let holds = holds.unwrap_or_else(|| {
+        unchecked.push("Not all brokers reported whether records wait for their key.".into());
+        HashMap::new()
+    });
     let partitions = tracks.iter().map(|&(topic, partition, track)| {
         let name = (topic.name.to_string(), partition);
         let owner = owners.get(&name).copied();
@@ -121,11 +115,27 @@ pub(super) async fn held_partitions(
             offset: hold.offset,
             deliveries: hold.deliveries.into(),
             age_ms: u64::try_from(hold.age.as_millis()).unwrap_or(u64::MAX),
+            delay_ms: u64::try_from(hold.delay.as_millis()).unwrap_or(u64::MAX),
+            is_dead_letter: hold.is_dead_letter,
             waiting: hold.waiting,
             is_window_full: hold.is_window_full,
         })
     });
     Ok(request.page(held, position))
+}
+
+/// By partition; `None` if a broker does not respond.
+async fn holds(
+    cx: &Session,
+    request: &ExplainGroup,
+    kind: Kind,
+) -> Option<HashMap<(String, i32), HeldPartition>> {
+    if kind != Kind::Share {
+        return Some(HashMap::new());
+    }
+    let list = ListHeldPartitions { group: request.group.clone(), ..Default::default() };
+    let held = tokio::time::timeout(BROKER_TIMEOUT, all_held(cx, &list)).await.ok()?.ok()?;
+    Some(held.into_iter().map(|it| ((it.topic.clone(), it.partition), it)).collect())
 }
 
 /// Only the leader of a partition knows the keys of its records.

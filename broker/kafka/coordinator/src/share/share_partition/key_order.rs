@@ -17,7 +17,7 @@ use super::{Run, ShareBatch, SharePartition, State};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordKey {
     Unread,
-    /// Its batch cannot be decoded. One consumer at a time gets records of such a batch.
+    /// Its batch cannot be decoded. Its records are delivered one at a time.
     Unreadable,
     /// It has none, or the record is gone.
     Null,
@@ -25,12 +25,16 @@ pub enum RecordKey {
 }
 
 /// The oldest unfinished record of a partition in which records wait for their turn.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Hold {
     pub offset: i64,
     pub deliveries: i16,
     /// How long it has been the oldest.
     pub age: Duration,
+    /// What is left of its delay after a release.
+    pub delay: Duration,
+    /// It waits to be written to the dead-letter queue.
+    pub is_dead_letter: bool,
     /// The records that cannot be delivered before it is finished.
     pub waiting: i64,
     /// Nothing else can be delivered either, because the window ends.
@@ -73,6 +77,11 @@ impl SharePartition {
             offset: *offset,
             deliveries: oldest.deliveries,
             age: self.start_since.map_or(Duration::ZERO, |since| self.now.saturating_sub(since)),
+            delay: match oldest.state {
+                State::Delayed(until) => until.saturating_sub(self.now),
+                _ => Duration::ZERO,
+            },
+            is_dead_letter: matches!(oldest.state, State::Dead(_)),
             waiting: behind.map(|(first, run)| run.end - first).sum(),
             is_window_full: self.fetch_offset().is_none(),
         })

@@ -117,9 +117,6 @@ impl World {
                 let key = self.log[offset];
                 let is_before = |(earlier, other): (&i64, &RecordKey)| {
                     let has_order = match [key, *other] {
-                        [RecordKey::Unreadable, RecordKey::Unreadable] => {
-                            !offsets.contains(earlier)
-                        }
                         [RecordKey::Unreadable, _] | [_, RecordKey::Unreadable] => true,
                         _ => key == *other && key != RecordKey::Null,
                     };
@@ -200,7 +197,7 @@ fn other_keys_continue_beside_a_slow_one_until_the_window_ends() {
     world.run(&Step::TurnOn);
     world.run(&Step::Fetch { member: 0, records: 1, batches: 4 });
     let held = |waiting, is_window_full| {
-        Some(Hold { offset: 0, deliveries: 1, age: Duration::ZERO, waiting, is_window_full })
+        Some(Hold { offset: 0, deliveries: 1, waiting, is_window_full, ..Hold::default() })
     };
     assert_eq!(world.partition.hold(), held(1, false));
     for _ in 0..4 {
@@ -210,4 +207,19 @@ fn other_keys_continue_beside_a_slow_one_until_the_window_ends() {
     assert_eq!(world.finished, (0..20).filter(|offset| offset % 10 != 0).collect());
     // The unreadable batch at offset 20 waits too.
     assert_eq!(world.partition.hold(), held(6, true));
+}
+
+#[test]
+fn a_crash_costs_waiting_records_no_delivery() {
+    let mut world = World::new(&[1; 80]);
+    let fetch = Step::Fetch { member: 0, records: 9, batches: 2 };
+    let accept = Step::Acknowledge { member: 0, code: 1 };
+    for step in [&Step::TurnOn, &fetch, &Step::Die, &fetch] {
+        world.run(step);
+    }
+    assert_eq!(world.partition.hold().map(|it| (it.offset, it.deliveries)), Some((0, 2)));
+    for step in [&accept, &Step::Die, &fetch] {
+        world.run(step);
+    }
+    assert_eq!(world.partition.hold().map(|it| (it.offset, it.deliveries)), Some((1, 1)));
 }
