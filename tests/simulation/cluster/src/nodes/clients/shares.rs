@@ -43,7 +43,7 @@ struct Member<'a> {
 
 pub(super) async fn consume(clients: Clients, ordered: Option<OrderedGroup>) {
     let session = clients.connect().await;
-    let place = ordered.map_or(clients.plan.places()[0], |group| group.place);
+    let place = ordered.map_or_else(|| clients.plan.places()[0], |group| group.place);
     loop {
         let mut member = Member {
             clients: &clients,
