@@ -125,9 +125,10 @@ fn without_order(run: &Run) -> Result<Row> {
     Ok(Row::new(metric, "1/s", &rates[0], &rates[1], Target::RatioAtLeast(1.0)))
 }
 
-/// Writes uncompressed records with random keys to a new topic, which the first broker leads.
+/// Writes uncompressed records with random keys to the first partition of a new topic, which the first
+/// broker leads. The other partitions stay empty, and keep the balancer from moving that leadership.
 fn fill(cluster: &Running, topic: &str, keys: u64, batches: usize) -> Result<()> {
-    create_replicated_topic(&cluster.brokers, topic, 1, &[("retention.ms", "-1")])?;
+    create_replicated_topic(&cluster.brokers, topic, 3, &[("retention.ms", "-1")])?;
     let (mut connection, mut random) = (Connection::open(cluster.bootstrap())?, 1_u64);
     for _ in 0..batches {
         let mut builder = RecordBatchBuilder::default();
