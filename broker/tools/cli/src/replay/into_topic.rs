@@ -52,7 +52,7 @@ impl IntoTopic {
                 let advice = format!(
                     "To create it: strandline topic{options} create {into} --partitions {count}"
                 );
-                return Err(not_found(&client, into, error, "write to", &advice).await);
+                return Err(not_found(client, into, error, "write to", &advice).await);
             }
         };
         ensure!(
