@@ -2,7 +2,7 @@
 //!
 //! Every Strandline figure is with default settings and durable acknowledgements; Kafka runs with
 //! its defaults, which acknowledge from page cache, and for the headline rows also with
-//! `flush.messages=1`. The method is in `docs/performance.md`.
+//! `flush.messages=1`. The method is in `bench/README.md`.
 
 #![expect(clippy::cast_precision_loss, reason = "bytes and counts of a run are far below 2^53")]
 
