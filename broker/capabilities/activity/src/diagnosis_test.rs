@@ -74,7 +74,7 @@ fn a_lasting_wait_for_a_key_names_its_offset_in_place_of_a_slow_member() {
         assert_eq!(found(&evidence), [(Cause::HeldPartition, String::new())]);
         assert!(diagnose(&evidence)[0].advice.contains("--from-offset 300 "));
     }
-    let lasting = HeldPartition { age_ms: 20_000, ..HeldPartition::default() };
+    let lasting = HeldPartition { age_ms: 20_000, waiting: 4, ..HeldPartition::default() };
     let delayed = HeldPartition { delay_ms: 9_000, ..lasting.clone() };
     let dead = HeldPartition { is_dead_letter: true, ..lasting };
     for (hold, cause) in [(delayed, "share.release.delay.ms"), (dead, "dead-letter queue")] {
