@@ -61,6 +61,8 @@ pub(super) struct ActiveController {
     pub(super) incarnation: Uuid,
     pub(super) liveness: Mutex<Liveness>,
     pub(super) reach: Mutex<Reach>,
+    /// Fenced brokers that have asked this node something since it last looked.
+    pub(super) fenced_callers: Mutex<BTreeSet<i32>>,
     /// Brokers without space for larger metadata.
     pub(super) full: Mutex<BTreeSet<i32>>,
     /// The last durable group of each broker's journal, with its process.
@@ -157,6 +159,9 @@ impl ActiveController {
             drained: sender >= 0 && topology.retired(sender).is_some_and(|it| it.was_drained),
         };
         drop(topology);
+        if none.fenced {
+            self.fenced_callers.lock().insert(sender);
+        }
         // What former leaders have committed may be missing here still. That includes a former process of this node,
         // whose term it continues.
         if !self.contact.is_ready_leader(&self.leadership) {
@@ -271,6 +276,7 @@ impl ActiveController {
         spawn_owned(Arc::clone(&self).note_progress());
         spawn_owned(Arc::clone(&self).replace_lost_brokers());
         spawn_owned(Arc::clone(&self).step_down_if_unfit());
+        spawn_owned(Arc::clone(&self).make_way_for_shut_out_brokers(Arc::clone(link)));
         spawn_owned(self.run(Arc::clone(link)));
     }
 
@@ -355,7 +361,7 @@ impl ActiveController {
         is_majority(voters, |id| id != self.own && may_vote(&topology, id) && has_followed(id))
     }
 
-    async fn step_down(&self, term: u64, cause: &str) {
+    pub(super) async fn step_down(&self, term: u64, cause: &str) {
         tracing::warn!("this controller steps down, because {cause}");
         self.contact.defer_to_others();
         self.contact.expect_leader();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use strandline_transport::Link;
 
-use super::leader_contact::LeaderContact;
+use super::leader_contact::{LeaderContact, LeaseTimes};
 use super::leadership::Leadership;
 use super::messages::Request;
 use super::network;
@@ -34,21 +34,35 @@ pub(super) struct Isolation {
     pub(super) contact: Arc<LeaderContact>,
     /// `None` while this broker starts or stops.
     pub(super) registration: Arc<Mutex<Option<RegisterBroker>>>,
-    pub(super) interval: Duration,
+    pub(super) leases: LeaseTimes,
 }
 
 impl Isolation {
     /// Runs as long as the node. The heartbeats end an isolation once the broker is live again.
     pub(super) async fn run(self) {
+        let mut reported = None;
         loop {
-            tokio::time::sleep(self.interval).await;
-            if !self.contact.is_lost() || self.registration.lock().is_none() {
+            tokio::time::sleep(self.leases.interval).await;
+            let is_registered = self.registration.lock().is_some();
+            // A broker that starts asks too, so that a controller that cannot connect to it learns that it runs.
+            if !self.contact.is_lost() || !is_registered && self.hears_leader() {
+                reported = None;
                 continue;
             }
-            let is_isolated = is_isolated(&self.leadership.voters(), &self.ask_members().await);
-            if !self.contact.is_lost() {
+            let (peers, controller) = self.ask_members().await;
+            if let Some(controller) = controller.filter(|_| !self.hears_leader())
+                && reported.replace(controller) != Some(controller)
+            {
+                tracing::warn!(
+                    controller,
+                    "the controller responds, but does not connect to this broker: check the \
+                     firewalls, and that cluster.advertised.listener resolves to this broker there"
+                );
+            }
+            if !self.contact.is_lost() || !is_registered {
                 continue;
             }
+            let is_isolated = is_isolated(&self.leadership.voters(), &peers);
             if is_isolated && !self.contact.is_isolated() {
                 tracing::warn!(
                     "this broker has no contact with the metadata leader, and other brokers may \
@@ -59,21 +73,30 @@ impl Isolation {
         }
     }
 
-    async fn ask_members(&self) -> BTreeMap<u64, Peer> {
+    fn hears_leader(&self) -> bool {
+        self.contact.has_heard_leader(2 * self.leases.session)
+    }
+
+    /// Also returns the member that has answered as the controller.
+    async fn ask_members(&self) -> (BTreeMap<u64, Peer>, Option<u64>) {
         let (own, membership) = (self.leadership.own(), self.leadership.membership());
         let request = Request::ReadRequest(ReadRequest { node_id: own.cast_signed() });
         let others = membership.membership().nodes().map(|(id, _)| *id).filter(|id| *id != own);
         let asked = others.map(async |id| {
             let answer = network::ask::<ReadAnswer>(&self.link, id, &request);
-            let peer = match tokio::time::timeout(RESPONSE_TIMEOUT, answer).await {
+            let answer = tokio::time::timeout(RESPONSE_TIMEOUT, answer).await;
+            let leads = matches!(&answer, Ok(Ok(answer)) if answer.index >= 0);
+            let peer = match answer {
                 Ok(Ok(answer)) if answer.fenced => Peer::HasFenced,
                 Ok(Ok(_)) => Peer::Accounted,
                 _ if self.link.is_gone(id).await => Peer::Accounted,
                 _ => Peer::Silent,
             };
-            (id, peer)
+            ((id, peer), leads.then_some(id))
         });
-        futures::future::join_all(asked).await.into_iter().collect()
+        let (peers, leaders): (_, Vec<_>) =
+            futures::future::join_all(asked).await.into_iter().unzip();
+        (peers, leaders.into_iter().flatten().next())
     }
 }
 

@@ -42,6 +42,7 @@ mod quorum_recovery;
 mod replacements;
 mod restored;
 mod service;
+mod shut_out;
 mod snapshot_trigger;
 mod state_machine;
 #[cfg(test)]

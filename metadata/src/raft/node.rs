@@ -334,7 +334,7 @@ struct ClusterTasks {
 
 impl ClusterTasks {
     /// Starts the tasks that act when the metadata leader is silent.
-    fn watch_leader(&self, cluster: &ClusterOptions, shared: &SharedState, interval: Duration) {
+    fn watch_leader(&self, cluster: &ClusterOptions, shared: &SharedState, leases: LeaseTimes) {
         let campaign = Campaign {
             raft: self.writer.raft.clone(),
             link: Arc::clone(&cluster.link),
@@ -354,7 +354,7 @@ impl ClusterTasks {
             leadership: self.leadership.clone(),
             contact: Arc::clone(&shared.contact),
             registration: Arc::clone(&shared.registration),
-            interval,
+            leases,
         };
         spawn_owned(isolation.run());
     }
@@ -367,7 +367,7 @@ impl ClusterTasks {
         let leases = LeaseTimes::new(cluster);
         let LeaseTimes { interval, session, grace, .. } = leases;
         let raft = self.writer.raft.clone();
-        self.watch_leader(cluster, &shared, interval);
+        self.watch_leader(cluster, &shared, leases);
         let controller = Arc::new(ActiveController {
             own: self.own,
             writer: self.writer,
@@ -379,6 +379,7 @@ impl ClusterTasks {
             incarnation: shared.queue.incarnation,
             liveness: Mutex::new(Liveness::new(interval, session, grace)),
             reach: Mutex::new(Reach::new(self.own, session)),
+            fenced_callers: Mutex::default(),
             full: Mutex::default(),
             journals: Mutex::default(),
             clocks: Mutex::default(),

@@ -27,6 +27,7 @@ pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: st
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
 pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
+pub(super) const SHUT_OUT: History = History { name: "shut-out", run: shut_out };
 pub(super) const INVARIANT: History = History { name: "invariant", run: invariant };
 
 const UNTIL_HEALED: Duration = Duration::from_secs(3_600);
@@ -196,6 +197,27 @@ fn idle_hung_disk() {
 #[test]
 fn a_hung_disk_is_noticed_without_appends() {
     IDLE_HUNG_DISK.check(1, 2);
+}
+
+fn shut_out() {
+    let mut cluster = healthy(3);
+    let controller = cluster.controller().unwrap();
+    let [remaining, restarted] = [controller % 3 + 1, (controller + 1) % 3 + 1];
+    cluster.inject(Fault::WrongAddress(controller, restarted), UNTIL_HEALED);
+    cluster.inject(Fault::Stop(restarted), seconds(1));
+    cluster.run_for(seconds(20));
+    if cluster.controller() != Some(controller) {
+        fail("the controller has stepped down although all partitions accept writes");
+    }
+    // Its open connection for the metadata keeps it in office.
+    cluster.inject(Fault::BlockedPort(controller, remaining), UNTIL_HEALED);
+    cluster.await_topology("it is back", seconds(60), |it| it.is_live(id(restarted), None));
+    cluster.finish();
+}
+
+#[test]
+fn a_controller_that_cannot_connect_to_a_needed_broker_makes_way() {
+    SHUT_OUT.check(1, 1);
 }
 
 fn cut_followers() {
