@@ -21,7 +21,7 @@ choices! {
         MethodNotAllowed = "method_not_allowed",
         /// The state of the cluster does not allow the request.
         Conflict = "conflict",
-        /// The broker has no object store.
+        /// The broker has no bucket.
         NoStore = "no_store",
         /// The source of a link is ahead. Try again later.
         Behind = "behind",
@@ -31,7 +31,7 @@ choices! {
         UnsupportedMediaType = "unsupported_media_type",
         /// The source cluster of a link cannot be reached.
         SourceUnavailable = "source_unavailable",
-        /// A broker, the metadata or the object store does not respond. Try again later.
+        /// A broker, the metadata or the bucket does not respond. Try again later.
         Unavailable = "unavailable",
     }
 }

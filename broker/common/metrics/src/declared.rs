@@ -48,7 +48,7 @@ pub const DECLARED: &[Declared] = &[
     gauge(
         "tenant_tiered_bytes",
         "tenant",
-        "Bytes of records in the object store, for the partitions that this broker leads",
+        "Bytes of records in the bucket, for the partitions that this broker leads",
     ),
     gauge(
         "tenant_limit_used_ratio",
@@ -286,15 +286,11 @@ pub const DECLARED: &[Declared] = &[
     counter("link_received_bytes", "lane", "Bytes received from other brokers"),
     counter("link_lost_packets", "lane", "Packets to other brokers that were lost"),
     gauge("link_round_trip_seconds", "lane", "Longest round trip to another broker"),
-    counter("tier_requests", "operation", "Requests to the object store"),
-    counter("tier_job_requests", "job", "Requests to the object store, by what they were for"),
-    counter("tier_request_errors", "operation", "Requests to the object store that failed"),
-    counter(
-        "tier_read_bytes",
-        "",
-        "Bytes of record batches read from the object store or its cache",
-    ),
-    counter("tier_request_bytes", "operation", "Bytes moved to and from the object store"),
+    counter("tier_requests", "operation", "Requests to the bucket"),
+    counter("tier_job_requests", "job", "Requests to the bucket, by what they were for"),
+    counter("tier_request_errors", "operation", "Requests to the bucket that failed"),
+    counter("tier_read_bytes", "", "Bytes of record batches read from the bucket or its cache"),
+    counter("tier_request_bytes", "operation", "Bytes moved to and from the bucket"),
     gauge("tier_blocked", "cause", "1 while tiering is blocked, by cause"),
     gauge(
         "tier_damaged_objects",
@@ -311,22 +307,22 @@ pub const DECLARED: &[Declared] = &[
     counter(
         "tier_scrubbed_bytes",
         "",
-        "Bytes in the object store that were verified against their checksums",
+        "Bytes in the bucket that were verified against their checksums",
     ),
     gauge(
         "tier_unknown_segments",
         "",
-        "Segments in the object store that are unknown to the metadata and kept",
+        "Segments in the bucket that are unknown to the metadata and kept",
     ),
     gauge(
         "tier_upload_debt_bytes",
         "",
-        "Upload backlog: bytes of sealed segments that are not in the object store yet",
+        "Upload backlog: bytes of sealed segments that are not in the bucket yet",
     ),
     gauge(
         "tier_recovery_point_seconds",
         "",
-        "Age of the oldest acknowledged record of a tiered topic that is not in the object store",
+        "Age of the oldest acknowledged record of a tiered topic that is not in the bucket",
     ),
     gauge(
         "tier_recovery_point_unknown",

@@ -347,7 +347,7 @@ settings! {
     LOG_CLEANER_DEDUPE_BUFFER_SIZE: i64 = BrokerDynamic(Own) "log.cleaner.dedupe.buffer.size",
         "Maximum memory that compaction uses for keys, across all threads, at 30 bytes per key. \
          Only as much as the records to compact need is allocated. A partition with more keys is \
-         compacted in several passes. With an object store, half of this memory is for compacting \
+         compacted in several passes. With a bucket, half of this memory is for compacting \
          tiered data, which keeps further keys in a temporary file." {
             default: Fallback::Text("134217728"),
             unit: Unit::Bytes,
@@ -382,7 +382,7 @@ settings! {
         };
     LOG_CLEANER_THREADS: i32 = BrokerDynamic(Own) "log.cleaner.threads",
         "Number of partitions compacted concurrently in the journal; the same number is compacted \
-         in the object store. 0 disables compaction." {
+         in the bucket. 0 disables compaction." {
             default: Fallback::Text("1"),
             validator: Validator::AtLeast(0),
         };
@@ -522,7 +522,7 @@ settings! {
         };
     NODE_ID: i32 = BrokerStatic(Own) "node.id",
         "The id of this broker, unique in its cluster and never reused. If cluster.join is an \
-         object store and this is not set, the cluster assigns the next free id." {
+         bucket and this is not set, the cluster assigns the next free id." {
             default: Fallback::Text("1"),
             validator: Validator::AtLeast(0),
             aliases: &["broker.id"],

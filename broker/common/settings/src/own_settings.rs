@@ -191,7 +191,7 @@ settings! {
         };
     CLUSTER_JOIN: Vec<String> = BrokerStatic(Own) "cluster.join",
         "The cluster that this broker joins when its data directory is empty: addresses of its \
-         brokers, or an object store through which the brokers discover each other. The first \
+         brokers, or a bucket through which the brokers discover each other. The first \
          broker to use the store creates the cluster; the others get a certificate, and an id if \
          node.id is not set. Anyone who can read the store can join." {
             default: Fallback::Text(""),
@@ -547,7 +547,7 @@ settings! {
             validator: Validator::Between(1, 1_024),
         };
     TIER_CACHE_SIZE: i64 = BrokerStatic(Own) "tier.cache.size",
-        "Local disk space for the cache of data read from the object store. If not set, it is also \
+        "Local disk space for the cache of data read from the bucket. If not set, it is also \
          at most a tenth of the disk." {
             default: Fallback::Text("1073741824"),
             dev: Some("268435456"),
@@ -562,7 +562,7 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     TIER_COMPRESSION: String = BrokerStatic(Own) "tier.compression",
-        "How new objects are compressed in the object store: segments from level 5 on, and tails \
+        "How new objects are compressed in the bucket: segments from level 5 on, and tails \
          from level 6 on. Clients get the original bytes, and retention, limits and bills count those." {
             default: Fallback::Text("zstd"),
             validator: Validator::OneOf(&["zstd", "none"]),
@@ -595,13 +595,13 @@ settings! {
             validator: Validator::Between(0, 100),
         };
     TIER_MERGE_MIN_AGE: Duration = BrokerStatic(Same) "tier.merge.min.age",
-        "How long a small segment is in the object store before it may be merged with others." {
+        "How long a small segment is in the bucket before it may be merged with others." {
             default: Fallback::Text("3600000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };
     TIER_MERGE_RATE: u64 = BrokerStatic(Own) "tier.merge.rate",
-        "The bytes per second that a broker reads to merge small segments in the object store, \
+        "The bytes per second that a broker reads to merge small segments in the bucket, \
          from level 5 on. A segment counts at least 64 KiB. 0 turns merging off." {
             default: Fallback::Text("8388608"),
             unit: Unit::Bytes,
@@ -623,19 +623,19 @@ settings! {
             validator: CLASS_PRICES,
         };
     TIER_PRICE_GET: f64 = BrokerStatic(Same) "tier.price.get",
-        "The price of 1,000 read requests to the object store, for `strandline tier cost`. The \
+        "The price of 1,000 read requests to the bucket, for `strandline tier cost`. The \
          default prices are list prices in US dollars for the cloud of tier.url, or else of \
          replication.store.url, or else for AWS." {
             default: Fallback::Text("0.0004"),
             validator: PRICE,
         };
     TIER_PRICE_PUT: f64 = BrokerStatic(Same) "tier.price.put",
-        "The price of 1,000 write requests to the object store, for `strandline tier cost`." {
+        "The price of 1,000 write requests to the bucket, for `strandline tier cost`." {
             default: Fallback::Text("0.005"),
             validator: PRICE,
         };
     TIER_PRICE_STORAGE: f64 = BrokerStatic(Same) "tier.price.storage",
-        "The price of storing one gigabyte for a month in the object store, for `strandline tier \
+        "The price of storing one gigabyte for a month in the bucket, for `strandline tier \
          cost`." {
             default: Fallback::Text("0.023"),
             google: Some("0.02"),
@@ -684,7 +684,7 @@ settings! {
             validator: CLASS_AGES,
         };
     TIER_TAIL_INTERVAL: Duration = BrokerStatic(Same) "tier.tail.interval",
-        "How often new records of tiered topics are backed up to the object store. They wait longer \
+        "How often new records of tiered topics are backed up to the bucket. They wait longer \
          if it is down, or slower than the producers. Segments are uploaded when they are sealed. \
          A read-only replica polls for new records ten times per interval." {
             default: Fallback::Text("30000"),
@@ -699,14 +699,14 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     TIER_UPLOAD_MEMORY: Option<i64> = BrokerStatic(Own) "tier.upload.memory",
-        "Maximum memory for uploads to the object store, which determines how many segments and \
+        "Maximum memory for uploads to the bucket, which determines how many segments and \
          parts are uploaded at once. It is used only while segments wait for upload. If not set: \
          an eighth of `memory`, 128 MiB to 4 GiB." {
             unit: Unit::Bytes,
             validator: Validator::Between(64 << 20, 64 << 30),
         };
     TIER_URL: Option<String> = BrokerStatic(Same) "tier.url",
-        "The object store for sealed segments: a directory, or a bucket of S3, Google or Azure. \
+        "The bucket for sealed segments: in S3, Google or Azure, or a directory. \
          Credentials come from the cloud's usual variables, files and identities. Without it there is no tiering; dev \
          uses a directory in its data directory." {
             validator: TIER_URL_RULE,

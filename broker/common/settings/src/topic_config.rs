@@ -86,7 +86,7 @@ pub struct TopicConfig {
     pub replicates_through_store: bool,
     /// A replica that lacks acknowledged records may lead if there is no other.
     pub unclean_leader_election: bool,
-    /// Sealed segments are uploaded and readable from the object store. Needs a store and the
+    /// Sealed segments are uploaded and readable from the bucket. Needs a store and the
     /// topic's config.
     pub tiered: bool,
     /// The topic is tiered, or would be by its own config if this broker had a store.
@@ -193,7 +193,7 @@ impl TopicConfig {
         self.link.as_deref().filter(|link| !link.is_empty())
     }
 
-    /// Whether local data may be deleted once it is in the object store.
+    /// Whether local data may be deleted once it is in the bucket.
     pub fn drops_local(&self) -> bool {
         self.tiered && !self.tier_local_copy
     }

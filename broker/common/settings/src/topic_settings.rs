@@ -176,7 +176,7 @@ settings! {
     LOCAL_RETENTION_BYTES: i64 = Topic "local.retention.bytes",
         "Bytes per partition of a tiered topic that are kept on the local disk after upload. -2 \
          uses retention.bytes, and -1 keeps everything. Lowering it removes the excess from the \
-         disk; the data stays readable from the object store. Raising it does not download data \
+         disk; the data stays readable from the bucket. Raising it does not download data \
          again; use `strandline tier home` for that." {
             default: Fallback::Text("-2"),
             unit: Unit::Bytes,
@@ -188,7 +188,7 @@ settings! {
     LOCAL_RETENTION_MS: i64 = Topic "local.retention.ms",
         "How long records of a tiered topic are kept on the local disk once uploaded. -2 uses \
          retention.ms, and -1 keeps everything. Lowering it removes older records from the disk; \
-         they stay readable from the object store. Raising it does not download data again; use \
+         they stay readable from the bucket. Raising it does not download data again; use \
          `strandline tier home` for that." {
             default: Fallback::Text("-2"),
             unit: Unit::Milliseconds,
@@ -308,7 +308,7 @@ settings! {
             stored_data: "stored data is kept until remote.storage.enable is turned off.",
         };
     REMOTE_STORAGE_ENABLE: bool = Topic "remote.storage.enable",
-        "Whether sealed segments are uploaded to the object store. When it is turned on, the \
+        "Whether sealed segments are uploaded to the bucket. When it is turned on, the \
          whole log is uploaded. When it is turned off, the log start moves to the oldest record \
          on any replica's local disk, every replica copies the records that it lacks from there \
          on, and only then are the objects deleted. Older records are deleted, unless the topic \
@@ -373,7 +373,7 @@ settings! {
     UNCLEAN_LEADER_ELECTION_ENABLE: bool = Topic "unclean.leader.election.enable",
         "Whether a partition continues without an operator when no replica with all acknowledged \
          records is alive. It continues with the best log among the live replicas that answer in \
-         time, and with the newer records in the object store." {
+         time, and with the newer records in the bucket." {
             default: Fallback::Text("false"),
             stored_data: "if it is now enabled, partitions without a leader are recovered immediately, and \
                  lose the records that only dead brokers have.",
@@ -393,17 +393,17 @@ settings! {
         };
     TIER_LOCAL_COPY: bool = Topic "tier.local.copy",
         "Whether all replicas of a tiered topic also keep its whole history on their local disks. \
-         When it is turned on, data that is only in the object store is downloaded, newest first, \
+         When it is turned on, data that is only in the bucket is downloaded, newest first, \
          and the download resumes after a restart. local.retention.* has no effect until it is \
          turned off again." {
             default: Fallback::Text("false"),
             stored_data: "with `true`, uploaded records are downloaded to the local disks of all replicas. \
                  With `false`, their local copies are deleted according to local.retention.*. The \
-                 object store keeps all records in both cases.",
+                 bucket keeps all records in both cases.",
         };
     TOPIC_TIER_SEAL_MAX_AGE: i64 = Topic "tier.seal.max.age",
         "The age at which a segment of a tiered topic is sealed for upload, regardless of \
-         segment.ms. It limits how far the object store lags behind." {
+         segment.ms. It limits how far the bucket lags behind." {
             default: Fallback::Text("3600000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1_000),
@@ -421,7 +421,7 @@ settings! {
         };
     PACKING_ENABLE: bool = Topic "packing.enable",
         "Whether leaders compress the batches that producers have not compressed, for disks, \
-         replication and the object store. Consumers get the original batches, and \
+         replication and the bucket. Consumers get the original batches, and \
          retention.bytes counts the stored ones. The topics of tenants also need \
          tenant.packing.enable." {
             default: Fallback::Text("true"),

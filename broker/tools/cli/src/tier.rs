@@ -107,7 +107,7 @@ async fn offload(admin: &AdminPort, name: String, dry_run: bool, format: DataFor
             format!("upload all records of {name} and delete their local copies"),
         );
     }
-    let text = format!("the records of {name} are now read from the object store");
+    let text = format!("the records of {name} are now read from the bucket");
     Ok(report(format, &json!(offloaded), text)?)
 }
 

@@ -109,7 +109,7 @@ objects! {
     struct ReplaceBroker {
         /// The broker.
         broker: i32,
-        /// Recover partitions that need this broker from other replicas and the object store, and
+        /// Recover partitions that need this broker from other replicas and the bucket, and
         /// give up the records that only this broker has.
         unclean: bool = default,
         /// Only make the checks. No operation is started, and its id is empty.

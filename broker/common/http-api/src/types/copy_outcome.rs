@@ -7,7 +7,7 @@ use crate::shape::{choices, objects};
 choices! {
     /// Why records are not in a copy.
     enum GapKind {
-        /// They should be in the object store, and are not. The command fails.
+        /// They should be in the bucket, and are not. The command fails.
         Lost = "lost",
         /// It is not known whether records are missing or wrong. The command fails.
         Uncertain = "uncertain",
@@ -17,7 +17,7 @@ choices! {
 }
 
 objects! {
-    /// What a restore point, or a copy from the object store, lacks. It is complete if all its gaps
+    /// What a restore point, or a copy from the bucket, lacks. It is complete if all its gaps
     /// are of the kind `not_uploaded`.
     struct CopyOutcome {
         /// What it lacks.

@@ -53,7 +53,7 @@ objects! {
         /// The pinned certificates that name users of a deleted tenant. Only the response to the
         /// request has them.
         pins: Option<super::TenantPins>,
-        /// It is completed when all brokers and the object store are done.
+        /// It is completed when all brokers and the bucket are done.
         state: ErasureState,
         /// The user who requested it.
         requested_by: String,
@@ -70,9 +70,9 @@ objects! {
         /// The brokers that were removed from the cluster before they had done their part. The
         /// erasure does not wait for them: wipe their disks.
         brokers_removed: Vec<i32>,
-        /// The state of the object store.
+        /// The state of the bucket.
         store: ErasureState,
-        /// Why the object store is blocked. A tenant's user is not shown the details.
+        /// Why the bucket is blocked. A tenant's user is not shown the details.
         store_reason: Option<String>,
     }
 

@@ -21,7 +21,7 @@ choices! {
         ObjectLock = "object_lock",
         /// Old versions that the brokers cannot delete or list.
         OldVersions = "old_versions",
-        /// Another object, or a failure of the object store.
+        /// Another object, or a failure of the bucket.
         Store = "store",
     }
 }

@@ -19,15 +19,15 @@ choices! {
         RefusesCommits = "refuses_commits",
         /// Several brokers advertise one address, so clients cannot choose between them.
         SharedAddress = "shared_address",
-        /// Records cannot be read from the object store.
+        /// Records cannot be read from the bucket.
         Reads = "reads",
-        /// The object store has a newer history than the brokers.
+        /// The bucket has a newer history than the brokers.
         History = "history",
-        /// Records do not reach the object store.
+        /// Records do not reach the bucket.
         Uploads = "uploads",
         /// Restore points are not made, or are incomplete.
         RestorePoints = "restore_points",
-        /// Stored records are damaged, in the object store or on a disk.
+        /// Stored records are damaged, in the bucket or on a disk.
         DamagedObjects = "damaged_objects",
         /// The last restore drill has failed.
         Drill = "drill",
@@ -54,7 +54,7 @@ choices! {
         Erasure = "erasure",
         /// A tenant is close to a limit, or is refused writes or connections by one.
         TenantLimit = "tenant_limit",
-        /// A move of the object store or the restore of a tenant is unfinished, and is not running.
+        /// A move of the bucket or the restore of a tenant is unfinished, and is not running.
         Unfinished = "unfinished",
         /// A changed config has deleted most of a topic, and that can still be undone.
         Deletion = "deletion",
@@ -94,7 +94,7 @@ objects! {
         /// The age of the last complete restore point; null if none is known, and for tenants. A
         /// cluster in which nothing changes makes no new ones.
         restore_point_age_seconds: Option<u64>,
-        /// The age of the oldest acknowledged record that is not in the object store yet; null
+        /// The age of the oldest acknowledged record that is not in the bucket yet; null
         /// without a store, while it is unknown, and for tenants.
         recovery_point_seconds: Option<u64> = default,
         /// Whether that age is unknown: a partition has no leader that answers, or its leader has

@@ -39,7 +39,7 @@ objects! {
         largest_topics: Vec<TopicSize>,
         /// Sealed segments that are not uploaded yet.
         tier_backlog_bytes: Option<u64>,
-        /// The age of the oldest record that is not uploaded; null without an object store.
+        /// The age of the oldest record that is not uploaded; null without a bucket.
         tier_recovery_point_seconds: Option<f64>,
         /// Whether that age is only an estimate, as after a restart or an election.
         is_recovery_point_unknown: bool = default,

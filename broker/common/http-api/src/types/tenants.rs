@@ -166,7 +166,7 @@ objects! {
         requests: u64,
         /// Bytes on local disks.
         local_bytes: u64,
-        /// Bytes in the object store.
+        /// Bytes in the bucket.
         tiered_bytes: u64,
     }
 

@@ -1,4 +1,4 @@
-//! The object store.
+//! The bucket.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -17,13 +17,13 @@ lists! {
         missing: bool = default,
     }
 
-    /// Estimates what each topic costs in the object store.
+    /// Estimates what each topic costs in the bucket.
     struct ListCosts {
         /// Also estimate the cost of storage with this retention time.
         retention_ms: Option<u64>,
     }
 
-    /// Lists what each job's requests to the object store cost, at the rate that the brokers have
+    /// Lists what each job's requests to the bucket cost, at the rate that the brokers have
     /// counted in the last one to two days. The job `replication_store` has those to
     /// `replication.store.url`, at the rate of the list of zone costs.
     struct ListJobCosts {
@@ -63,7 +63,7 @@ choices! {
         Trash = "trash",
     }
 
-    /// What takes space in the object store.
+    /// What takes space in the bucket.
     enum StoredKind {
         /// Segments of topics, of restore points and in the trash.
         Segments = "segments",
@@ -84,7 +84,7 @@ objects! {
     /// Returns the prices that the cost estimates use.
     struct GetPrices {}
 
-    /// Lists everything below the prefix of the object store, including old versions, and returns
+    /// Lists everything below the prefix of the bucket, including old versions, and returns
     /// its size and cost. It takes one request to the store for 1,000 objects.
     struct GetFootprint {}
 
@@ -112,7 +112,7 @@ objects! {
     struct CreateRestorePoint {}
 
     /// Uploads all records of a topic and deletes their local copies, so that the next read comes
-    /// from the object store. It also empties the brokers' caches of the store.
+    /// from the bucket. It also empties the brokers' caches of the store.
     struct OffloadTopic {
         /// The topic. The operator calls the topic of a tenant `TENANT/NAME`.
         name: String,
@@ -132,11 +132,11 @@ objects! {
     struct OffloadedPartition {
         /// Its number.
         partition: i32,
-        /// Records below this offset are in the object store only.
+        /// Records below this offset are in the bucket only.
         end: i64,
     }
 
-    /// Makes the object store slow or unavailable for the brokers of `strandline dev`, in place of
+    /// Makes the bucket slow or unavailable for the brokers of `strandline dev`, in place of
     /// an earlier fault. A `server` does not have this route.
     struct InjectStoreFault {
         /// How long the fault lasts, up to a day. 0 ends the current one.
@@ -189,7 +189,7 @@ objects! {
         storage_with_retention: Option<f64>,
     }
 
-    /// Everything that the object store bills for storage.
+    /// Everything that the bucket bills for storage.
     struct Footprint {
         /// By kind and storage class.
         items: Vec<StoredCost>,
@@ -214,7 +214,7 @@ objects! {
         requests: f64,
     }
 
-    /// The requests of a job to the object store in a month.
+    /// The requests of a job to the bucket in a month.
     struct JobCost {
         /// The job, such as `uploads` or `scrub`.
         job: String,
@@ -298,7 +298,7 @@ objects! {
         limited_producers: Vec<LimitedProducer> = default,
     }
 
-    /// The prices of the object store.
+    /// The prices of the bucket.
     struct Prices {
         /// For a gigabyte and a month.
         storage: f64,
@@ -330,14 +330,14 @@ objects! {
         time_ms: i64,
         /// The topics whose records it does not have, because they are not tiered or are `paused`.
         not_tiered: Vec<String>,
-        /// Those among them whose uploads are paused. It has their records that the object store has.
+        /// Those among them whose uploads are paused. It has their records that the bucket has.
         paused: Vec<String> = default,
         /// How many offsets of the `paused` topics it lacks.
         outcome: CopyOutcome = default,
     }
 
     /// Restores into a scratch directory of the broker, and compares the result with the running
-    /// cluster. The object store is only read.
+    /// cluster. The bucket is only read.
     struct StartDrill {
         /// Drill the state at this time, in milliseconds since 1970. By default the newest.
         at_ms: Option<i64>,

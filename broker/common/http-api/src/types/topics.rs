@@ -85,7 +85,7 @@ objects! {
         dry_run: bool = default,
     }
 
-    /// Creates a topic that shares the history of another one in the object store.
+    /// Creates a topic that shares the history of another one in the bucket.
     struct CloneTopic {
         /// The topic to clone. The operator calls the topic of a tenant `TENANT/NAME`.
         source: String,
@@ -95,7 +95,7 @@ objects! {
         at_ms: Option<i64>,
     }
 
-    /// Recovers a deleted topic from the object store.
+    /// Recovers a deleted topic from the bucket.
     struct UndeleteTopic {
         /// The topic. The operator calls the topic of a tenant `TENANT/NAME`.
         name: String,
@@ -114,7 +114,7 @@ objects! {
         partition: i32,
         /// Discard nothing.
         dry_run: bool,
-        /// Discard offsets even if a replica or the object store cannot be asked for them.
+        /// Discard offsets even if a replica or the bucket cannot be asked for them.
         force: bool = default,
         /// Whether to keep or to discard the `unproven` offsets. Required if there are any.
         keep_unproven: Option<bool>,
@@ -166,7 +166,7 @@ objects! {
         local_start: i64,
         /// The first offset that is on the disks of all replicas; null while one is unavailable.
         all_disks_start: Option<i64>,
-        /// The offset after the last segment in the object store.
+        /// The offset after the last segment in the bucket.
         tiered_end: Option<i64>,
         /// The high watermark.
         end: i64,
@@ -184,7 +184,7 @@ objects! {
         policy_default: Option<String>,
     }
 
-    /// A topic that was created from the object store.
+    /// A topic that was created from the bucket.
     struct StoredTopic {
         /// Its name.
         name: String,
@@ -192,7 +192,7 @@ objects! {
         partitions: usize,
         /// The number of offsets that can be read.
         offsets: i64,
-        /// The number of offsets that existed but are not in the object store.
+        /// The number of offsets that existed but are not in the bucket.
         missing: i64,
         /// The time whose state it has, in RFC 3339 format.
         as_of: String,

@@ -70,11 +70,11 @@ objects! {
         requests: u64,
         /// The number of connections that were opened.
         connections: u64,
-        /// The number of requests to the object store for segments and manifests.
+        /// The number of requests to the bucket for segments and manifests.
         store_requests: u64,
         /// Bytes on the brokers' disks, with all replicas, multiplied by hours.
         local_byte_hours: f64,
-        /// Bytes in the object store, multiplied by hours.
+        /// Bytes in the bucket, multiplied by hours.
         tiered_byte_hours: f64,
         /// Partitions that have a leader, multiplied by hours.
         partition_hours: f64,
