@@ -5,6 +5,7 @@ pub(crate) mod progress;
 mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -55,6 +56,8 @@ pub(crate) struct Handle {
     pub(crate) admin: OnceLock<strandline_admin_api::Client>,
     pub(crate) journal: OnceLock<Arc<Journal>>,
     pub(crate) stop: Notify,
+    /// It may serve for seconds after it was asked to stop.
+    is_stopping: AtomicBool,
 }
 
 pub(crate) struct Machine {
@@ -221,7 +224,11 @@ impl<P: Product> Cluster<P> {
         self.simulator.inject(fault, duration);
         self.clear_up();
         match fault {
-            Fault::Stop(node) => self.machines[&node].handle.stop.notify_one(),
+            Fault::Stop(node) => {
+                let handle = &self.machines[&node].handle;
+                handle.is_stopping.store(true, Ordering::Relaxed);
+                handle.stop.notify_one();
+            }
             Fault::OlderDisk(node) => {
                 let machine = self.machines.get_mut(&node).unwrap();
                 std::mem::replace(&mut machine.disk, machine.copy.take().unwrap().disk).discard();
@@ -395,7 +402,11 @@ impl<P: Product> Cluster<P> {
                 && !*metadata.refuses_clients().borrow()
                 && metadata.topology().live_brokers().count() == self.machines.len()
         };
-        let is_healthy = |it: &Machine| it.is_registered() && it.metadata().is_some_and(serves);
+        let is_healthy = |it: &Machine| {
+            it.is_registered()
+                && !it.handle.is_stopping.load(Ordering::Relaxed)
+                && it.metadata().is_some_and(serves)
+        };
         self.voters.is_some() && self.machines.values().all(is_healthy)
     }
 

@@ -1,6 +1,6 @@
 //! The checks that the health report and `can-stop` tell the truth.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -21,6 +21,9 @@ pub(super) const NOTICE_TIMEOUT: Duration = Duration::from_secs(40);
 /// The same for the store, whose requests are repeated for longer.
 pub(super) const STORE_NOTICE_TIMEOUT: Duration = Duration::from_secs(240);
 
+/// A link can only be probed while both of its brokers are live.
+const PROBE_NOTICE_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// A report that takes longer is not green.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -34,16 +37,18 @@ pub(super) struct HealthWatch {
     next: Duration,
     /// The nodes whose disks have been slow, or have seemed so.
     slowed: BTreeSet<NodeId>,
+    live_since: BTreeMap<NodeId, Duration>,
 }
 
 impl HealthWatch {
     pub(super) fn check(&mut self, cluster: &Cluster) {
         self.check_slow_broker(cluster);
+        self.note_live_brokers(cluster);
         if let Some((node, answer)) = self.asked.take_if(|(_, answer)| answer.get().is_some())
             && answer.get().unwrap().as_ref().is_some_and(|health| health.is_healthy)
         {
             trace::count("green reports", 1);
-            if let Some(trouble) = lasting_trouble(cluster) {
+            if let Some(trouble) = lasting_trouble(cluster, &self.live_since) {
                 fail(format_args!(
                     "node {node} reports no finding, although {trouble}{}",
                     cluster.describe()
@@ -54,6 +59,13 @@ impl HealthWatch {
             self.next = now() + REPORT_TIMEOUT + millis(0..2_000);
             self.asked = cluster.any_node().map(|node| (node, cluster.send(node, GetHealth {})));
         }
+    }
+
+    fn note_live_brokers(&mut self, cluster: &Cluster) {
+        let Some(topology) = cluster.newest().map(|newest| newest.topology()) else { return };
+        let live = topology.live_brokers().map(|it| NodeId::from(it.broker_id.unsigned_abs()));
+        let since = |node| (node, self.live_since.get(&node).copied().unwrap_or_else(now));
+        self.live_since = live.map(since).collect();
     }
 
     /// No fault of the network, the store or a clock sets a broker aside.
@@ -74,13 +86,14 @@ impl HealthWatch {
 }
 
 /// What clients feel, or what leaves no reserve.
-fn lasting_trouble(cluster: &Cluster) -> Option<String> {
+fn lasting_trouble(cluster: &Cluster, live_since: &BTreeMap<NodeId, Duration>) -> Option<String> {
     let wait = cluster.product.clients.ledger.lock().longest_wait();
     // A new fault may have taken over from a former one, and needs its own time to be noticed.
     if wait.min(now().saturating_sub(cluster.faults().last_change())) > NOTICE_TIMEOUT {
         return Some(format!("a write waits for {wait:.1?}"));
     }
     let exists = |node| cluster.machines.contains_key(&node);
+    let is_new = |node| live_since.get(&node).is_some_and(|at| now() < *at + PROBE_NOTICE_TIMEOUT);
     let is_trouble = |(fault, since): &(Fault, Duration)| {
         let age = now().saturating_sub(*since);
         match *fault {
@@ -89,7 +102,7 @@ fn lasting_trouble(cluster: &Cluster) -> Option<String> {
             | Fault::Pause(node)
             | Fault::Firewall(node) => exists(node) && age > NOTICE_TIMEOUT,
             Fault::Cut(a, b) | Fault::BlockedPort(a, b) => {
-                exists(a) && exists(b) && age > NOTICE_TIMEOUT
+                [a, b].into_iter().all(|it| exists(it) && !is_new(it)) && age > NOTICE_TIMEOUT
             }
             Fault::SilentStore(node) | Fault::FailingStore(node, 100) => {
                 cluster.controller() == Some(node) && age > STORE_NOTICE_TIMEOUT
@@ -107,6 +120,15 @@ impl Cluster {
         let registered = topology.as_ref().and_then(|topology| registration(topology, place));
         registered.is_some_and(|it| it.leader >= 0 && it.isr.len() >= clients.plan.min_isr)
             && clients.ledger.lock().partition(place).waits_since.is_none()
+    }
+
+    /// Whether the next write would wait for a broken link in an ISR that `node` is not part of.
+    fn is_cut_without(&self, place: Place, node: NodeId) -> bool {
+        let Some(topology) = self.newest().map(|it| it.topology()) else { return false };
+        let isr = registration(&topology, place).into_iter().flat_map(|it| it.isr.iter());
+        let isr: Vec<NodeId> = isr.map(|id| id.unsigned_abs().into()).collect();
+        !isr.contains(&node)
+            && isr.iter().any(|a| isr.iter().any(|b| !self.faults().has_healthy_link(*a, *b)))
     }
 
     /// Asks whether a broker can stop, and stops it if so. The faults that are in force stay, and
@@ -130,7 +152,7 @@ impl Cluster {
         if answer.is_some_and(|answer| answer.can_stop) {
             tracing::info!("node {asked} says that node {stopped} can stop");
             // The answer takes seconds, in which a fault may show that has nothing to do with it.
-            places.retain(|place| self.accepts_writes(*place));
+            places.retain(|it| self.accepts_writes(*it) && !self.is_cut_without(*it, stopped));
             trace::count("stops that were allowed", 1);
             self.inject(Fault::Stop(stopped), timeout);
             self.faults().end_after(Duration::ZERO, |fault| fault == Fault::Idle);
