@@ -265,7 +265,7 @@ fn prepare_producer(aged: &Aged<'_>) -> Result<()> {
 }
 
 fn json(run: &Run) -> Result<Vec<Row>> {
-    let (mut aged, hours) = (Aged::start(run, &[])?, if run.quick { 300 } else { 1_200 });
+    let (mut aged, hours) = (Aged::start(run, &[])?, if run.quick { 600 } else { 1_200 });
     let batches = aged.write_hours(1, hours, 6_000)?.concat();
     let ratio =
         aged.store.uploaded().bytes as f64 / zstd::bulk::compress(&batches, 3)?.len() as f64;
