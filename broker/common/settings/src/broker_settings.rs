@@ -521,7 +521,7 @@ settings! {
             validator: Validator::AtLeast(1),
         };
     NODE_ID: i32 = BrokerStatic(Own) "node.id",
-        "The id of this broker, unique in its cluster and never reused. If cluster.join is an \
+        "The id of this broker, unique in its cluster and never reused. If cluster.join is a \
          bucket and this is not set, the cluster assigns the next free id." {
             default: Fallback::Text("1"),
             validator: Validator::AtLeast(0),
