@@ -107,8 +107,8 @@ pub const STORED_LEVEL: i32 = 9;
 pub const SLOW_DISKS: i32 = 9;
 /// Share groups can keep the order of each key. A leader of an earlier version would ignore that.
 pub const KEY_ORDER: i32 = 9;
-/// Snapshots name the first entries of the latest terms.
-pub const TERM_STARTS: i32 = 9;
+/// Raft's terms have 32 random bits, and snapshots name the first entries of the latest ones.
+pub const UNIQUE_TERMS: i32 = 9;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -280,9 +280,9 @@ impl Metadata {
         self.controller_id() == self.broker_id()
     }
 
-    /// The term of the metadata group, in which it has one leader at most; 0 while there is none.
-    pub fn term(&self) -> u64 {
-        self.raft().leadership.leader().map_or(0, |leader| leader.term)
+    /// The leader epoch of the metadata group, which rises with every election; 0 without a leader.
+    pub fn quorum_epoch(&self) -> u64 {
+        self.raft().leadership.leader().map_or(0, |leader| crate::raft::terms::epoch(leader.term))
     }
 
     /// Whether this broker may coordinate groups: its last heartbeat is recent enough that no other broker has taken over

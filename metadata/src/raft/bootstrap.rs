@@ -13,7 +13,7 @@ use super::leader_contact::LeaderContact;
 use super::leadership::Leadership;
 use super::messages::Request;
 use super::network;
-use super::terms::TermSkip;
+use super::terms::Terms;
 use super::types::{Member, Raft};
 use crate::error::MetadataError;
 use crate::options::ClusterOptions;
@@ -242,14 +242,10 @@ impl Peers<'_> {
 }
 
 /// Elects this node, which is the only voter.
-pub(super) async fn elect_self(
-    raft: &Raft,
-    own: u64,
-    skip: &TermSkip,
-) -> Result<(), MetadataError> {
+pub(super) async fn elect_self(raft: &Raft, own: u64, terms: &Terms) -> Result<(), MetadataError> {
     // A crash between vote and election leaves a voter that would wait for a timeout.
     if raft.current_leader().await != Some(own) {
-        skip.elect(raft, 0).await.map_err(|error| failed(&error))?;
+        terms.elect(raft, 0).await.map_err(|error| failed(&error))?;
     }
     raft.wait(Some(LEADER_TIMEOUT))
         .metrics(|metrics| metrics.current_leader == Some(own), "this node leads")

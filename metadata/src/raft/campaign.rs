@@ -17,7 +17,7 @@ use super::leader_contact::LeaderContact;
 use super::leadership::Leadership;
 use super::messages::{self, Request};
 use super::network;
-use super::terms::TermSkip;
+use super::terms::Terms;
 use super::types::{LogId, Raft, Vote};
 use crate::controller::is_majority;
 use crate::records::VoteAnswer;
@@ -64,7 +64,7 @@ pub(super) struct Campaign {
     pub(super) link: Arc<dyn Link>,
     pub(super) leadership: Leadership,
     pub(super) contact: Arc<LeaderContact>,
-    pub(super) skip: Arc<TermSkip>,
+    pub(super) terms: Terms,
 }
 
 impl Campaign {
@@ -82,9 +82,9 @@ impl Campaign {
             self.contact.expect_leader();
             // openraft ignores the term of a candidate that lacks entries. The only node that can
             // win could then stay one term behind an older broker in every round.
-            let elected = self.skip.elect(&self.raft, self.contact.candidate_term()).await;
+            let seen = self.contact.candidate_term();
             // An error means that the group has stopped.
-            drop(elected);
+            drop(self.terms.elect(&self.raft, seen).await);
             true
         }
     }

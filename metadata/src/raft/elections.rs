@@ -21,6 +21,7 @@ use strandline_supervisor::spawn_owned;
 use super::campaign::Campaign;
 use super::leader_contact::{LeaderContact, LeaderEnd};
 use super::leadership::Leadership;
+use super::terms;
 use crate::options::RaftTimers;
 
 /// Longest wait for votes.
@@ -62,6 +63,7 @@ impl Elections {
                 tracing::info!(
                     controller = new.node_id,
                     term = new.term,
+                    epoch = terms::epoch(new.term),
                     "a controller was elected"
                 );
                 logged = leader;

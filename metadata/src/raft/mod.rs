@@ -48,7 +48,7 @@ mod step_down;
 #[cfg(test)]
 mod suite_test;
 pub(crate) mod suspects;
-mod terms;
+pub(crate) mod terms;
 pub(crate) mod types;
 mod vote_filter;
 mod wal;

@@ -36,7 +36,7 @@ use super::service::PeerService;
 use super::snapshot_trigger::{self, SnapshotTrigger};
 use super::state_machine::StateMachine;
 use super::suspects::Suspects;
-use super::terms::TermSkip;
+use super::terms::Terms;
 use super::types::{Member, Raft};
 use super::vote_filter::VoteFilter;
 use super::wal::memory::SimulatedLog;
@@ -278,9 +278,9 @@ impl Parts {
         let (trigger, space) = (Arc::new(Mutex::new(trigger)), shared.space.clone());
         let log_erasures = log_erasure::start(&raft, log.clone(), &snapshots, &trigger, &published);
         let member = bootstrap::member(cluster.as_ref(), directory_id);
-        let skip = Arc::new(TermSkip::new(shared.queue.incarnation));
+        let terms = Terms::new(shared.queue.incarnation, published.clone());
         let is_rejoining =
-            join_or_initialize(&raft, node_id, &member, cluster.as_ref(), &skip).await?;
+            join_or_initialize(&raft, node_id, &member, cluster.as_ref(), &terms).await?;
         let contact = Arc::clone(&shared.contact);
         contact.set_leadership(leadership.clone());
         if let Some(cluster) = &cluster {
@@ -289,7 +289,7 @@ impl Parts {
                 writer: writer.clone(),
                 leadership: leadership.clone(),
                 history: HistoryCheck::new(log.gauge(), published.clone(), snapshots.directory()),
-                skip: Arc::clone(&skip),
+                terms: terms.clone(),
                 snapshots,
                 trigger: Arc::clone(&trigger),
                 cluster_is_full: Arc::clone(&shared.space.is_full_in_cluster),
@@ -297,7 +297,7 @@ impl Parts {
             tasks.start(cluster, shared);
         }
         if leadership.voters() == [BTreeSet::from([node_id])] {
-            bootstrap::elect_self(&raft, node_id, &skip).await?;
+            bootstrap::elect_self(&raft, node_id, &terms).await?;
         }
         let peers = cluster.as_ref().filter(|_| is_rejoining).map(|cluster| Peers {
             link: &cluster.link,
@@ -326,7 +326,7 @@ struct ClusterTasks {
     writer: EntryWriter,
     leadership: Leadership,
     history: HistoryCheck,
-    skip: Arc<TermSkip>,
+    terms: Terms,
     snapshots: Arc<SnapshotStore>,
     trigger: Arc<Mutex<SnapshotTrigger>>,
     cluster_is_full: Arc<AtomicBool>,
@@ -340,7 +340,7 @@ impl ClusterTasks {
             link: Arc::clone(&cluster.link),
             leadership: self.leadership.clone(),
             contact: Arc::clone(&shared.contact),
-            skip: Arc::clone(&self.skip),
+            terms: self.terms.clone(),
         };
         let elections = Elections {
             own: self.own,
@@ -458,7 +458,7 @@ async fn join_or_initialize(
     node_id: u64,
     member: &Member,
     cluster: Option<&ClusterOptions>,
-    skip: &TermSkip,
+    terms: &Terms,
 ) -> Result<bool, MetadataError> {
     let failed = |error: &dyn std::fmt::Display| bootstrap::failed(error);
     if !raft.is_initialized().await.map_err(|error| failed(&error))? {
@@ -493,7 +493,7 @@ async fn join_or_initialize(
     }
     if cluster.is_some_and(|cluster| known.address != cluster.address) {
         let nodes = BTreeMap::from([(node_id, member.clone())]);
-        bootstrap::elect_self(raft, node_id, skip).await?;
+        bootstrap::elect_self(raft, node_id, terms).await?;
         let change = openraft::ChangeMembers::SetNodes(nodes);
         raft.change_membership(change, true).await.map_err(|error| failed(&error))?;
     }

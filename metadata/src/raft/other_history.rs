@@ -121,12 +121,18 @@ impl HistoryCheck {
         let (own, last) = (Own::read(raft), state_machine::meta(header).last_log_id);
         let shared = own.applied.zip(last).map(|(applied, last)| applied.index.min(last.index));
         let shared = shared.and_then(|index| TermStarts::from_header(header).id_at(index));
+        let without_ids = last.filter(|_| shared.is_none() && own.applied.is_some());
         let by_ids = self.compare_ids(own, shared.into_iter().chain(last));
-        let difference = by_ids.or_else(|| {
-            let last = last.filter(|_| shared.is_none() && own.applied.is_some())?;
-            self.compare_progress(own, last, topology)
-        });
-        leader >= own.vote && self.admits(own, leader, has_majority, difference)
+        let difference = by_ids.or_else(|| self.compare_progress(own, without_ids?, topology));
+        let is_admitted = leader >= own.vote && self.admits(own, leader, has_majority, difference);
+        if is_admitted && without_ids.is_some() {
+            tracing::warn!(
+                "this broker catches up from a snapshot of the metadata that it cannot fully compare \
+                 with its own history. That matters only if most brokers have started from older \
+                 copies of their disks: see \"Two histories\" in the runbook"
+            );
+        }
+        is_admitted
     }
 
     fn compare_ids(

@@ -18,7 +18,7 @@ use strandline_protocol::clock::Clock;
 use super::bootstrap::failed;
 use super::node::Storage;
 use super::other_history;
-use super::terms::UNSEEN_TERMS;
+use super::terms::after_unseen;
 use super::types::{Entry, EntryBytes, LogId, Membership, Vote};
 use crate::command::ProposerId;
 use crate::command::batch::{self, NumberedCommand};
@@ -95,8 +95,7 @@ impl QuorumRecovery {
         let vote = log.read_vote().await.map_err(|error| failed(&error))?;
         let voted = vote.map_or(0, |vote| vote.leader_id.term);
         let written = self.last.map_or(0, |last| last.leader_id.term);
-        // Above everything that the lost members may have begun.
-        let term = voted.max(written) + UNSEEN_TERMS;
+        let term = after_unseen(voted.max(written));
         // Not committed: after a crash before the entry is there, this node is a candidate like any other.
         let vote = Vote { leader_id: LeaderId::new(term, own), committed: false };
         log.save_vote(&vote).await.map_err(|error| failed(&error))?;

@@ -16,7 +16,7 @@ use super::bootstrap::failed;
 use super::convert;
 use super::directory;
 use super::log_store::LogStore;
-use super::terms::UNSEEN_TERMS;
+use super::terms::after_unseen;
 use super::types::{LogId, Member, Membership, Vote};
 use crate::SimulatedLog;
 use crate::apply::Image;
@@ -282,7 +282,7 @@ impl RestoredMetadata {
         let Some(last) = last else {
             return Ok(());
         };
-        let term = last.term + UNSEEN_TERMS;
+        let term = after_unseen(last.term);
         let vote = Vote { leader_id: LeaderId::new(term, node), committed: false };
         log.save_vote(&vote).await.map_err(|error| failed(&error))?;
         let purged = LogId::new(CommittedLeaderId::new(last.term, last.node_id), last.index);

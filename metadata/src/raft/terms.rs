@@ -3,11 +3,11 @@
 //! Raft assumes that a node never leads twice in one term. A node that starts from an older copy of
 //! its disk has forgotten its terms, and would often win the same one again. Different entries
 //! would then have the same id, and [`other_history`](super::other_history) could not tell them
-//! apart. So the first election of each process skips a random number of terms.
+//! apart. So the upper half of a term counts the elections, and the lower half is random.
 //!
 //! A snapshot replaces the entries with their ids. It therefore names the first entry of each term.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 
 use openraft::error::Fatal;
 use strandline_protocol::Uuid;
@@ -15,37 +15,62 @@ use strandline_protocol::Uuid;
 use super::campaign::raise_term;
 use super::messages;
 use super::types::{LogId, Raft};
+use crate::level;
+use crate::published::Published;
 use crate::records::RaftLogId;
 use crate::snapshot::Header;
 
-/// Two processes skip equally many terms once in this many cases. Kafka's clients see the term as
-/// 32 bits, which last for 400,000 such elections.
+/// The first term that has an upper half.
+const WIDE: u64 = 1 << u32::BITS;
+
+/// Version 0.8 reports the whole term to Kafka's clients, in 31 bits. While a cluster can have such
+/// brokers, an election therefore only skips a random number of terms below this one.
 const SKIP_MAX: u64 = 10_000;
 
-/// More terms than lost members can have used since this node has last heard of them.
-pub(super) const UNSEEN_TERMS: u64 = 100 * SKIP_MAX;
+/// More epochs than lost members can have used since this node has last heard of them.
+const UNSEEN_EPOCHS: u64 = 100 * SKIP_MAX;
 
-/// The number of terms whose first entries are kept.
-const STARTS_MAX: usize = 1_000;
+/// The number of terms whose first entries are kept, at 25 bytes each.
+const STARTS_MAX: usize = 100_000;
 
-/// The terms that this process has yet to skip.
-#[derive(Debug)]
-pub(super) struct TermSkip(AtomicU64);
+/// The part of a term that counts the elections: the quorum's leader epoch for Kafka's clients.
+pub(crate) fn epoch(term: u64) -> u64 {
+    // Half of the 31 bits stay free for the epochs of wide terms.
+    if term < WIDE { term.min(WIDE / 4) } else { term / WIDE }
+}
 
-impl TermSkip {
+/// A term above all that lost members may have begun after `term`.
+pub(super) fn after_unseen(term: u64) -> u64 {
+    (epoch(term) + UNSEEN_EPOCHS) * WIDE
+}
+
+/// The term from which a process with the number `random` starts an election after `term`.
+fn skip(term: u64, level: i32, random: u32) -> u64 {
+    if level < level::UNIQUE_TERMS && term < WIDE {
+        return term + u64::from(random) % SKIP_MAX;
+    }
+    (epoch(term) + 1) * WIDE + u64::from(random)
+}
+
+/// Chooses the terms in which this process is a candidate.
+#[derive(Debug, Clone)]
+pub(super) struct Terms {
+    random: u32,
+    published: Arc<Published>,
+}
+
+impl Terms {
     /// `incarnation` is the random id of this process.
-    pub(super) fn new(incarnation: Uuid) -> Self {
-        let terms = u128::from_be_bytes(incarnation.0) % u128::from(SKIP_MAX);
-        Self(AtomicU64::new(u64::try_from(terms).unwrap_or_default()))
+    pub(super) fn new(incarnation: Uuid, published: Arc<Published>) -> Self {
+        let [.., a, b, c, d] = incarnation.0;
+        Self { random: u32::from_be_bytes([a, b, c, d]), published }
     }
 
     /// Starts an election in a term after `seen`, and after this node's own.
     pub(super) async fn elect(&self, raft: &Raft, seen: u64) -> Result<(), Fatal<u64>> {
         let own = raft.server_metrics().borrow().vote.leader_id.term;
-        let term = own.max(seen) + self.0.swap(0, Ordering::Relaxed);
-        if term > own {
-            raise_term(raft, term).await;
-        }
+        let level = self.published.topology().level;
+        raise_term(raft, skip(own.max(seen), level, self.random)).await;
         raft.trigger().elect().await
     }
 }
@@ -73,7 +98,7 @@ impl TermStarts {
 
     /// The id of the entry at `index`, which must not be after the last one that was noted.
     pub(super) fn id_at(&self, index: u64) -> Option<LogId> {
-        let start = self.0.iter().rfind(|start| start.index <= index)?;
+        let start = self.0[..self.0.partition_point(|start| start.index <= index)].last()?;
         Some(LogId::new(start.leader_id, index))
     }
 }
@@ -82,6 +107,25 @@ impl TermStarts {
 mod tests {
     use super::super::types::Vote;
     use super::*;
+
+    #[test]
+    fn an_election_raises_the_epoch_by_one_in_a_term_that_is_unique_to_its_process() {
+        let randoms = [0, 1, 10_000, 1 << 16, u32::MAX - 1];
+        for term in [1, 57, 9_999_999, 3 * WIDE, 4 * WIDE - 1, after_unseen(57)] {
+            let terms = randoms.map(|random| skip(term, level::UNIQUE_TERMS, random) + 1);
+            assert!(terms.is_sorted_by(|a, b| term < *a && a < b), "{terms:?}");
+            assert_eq!(terms.map(epoch), [epoch(term) + 1; 5]);
+        }
+    }
+
+    #[test]
+    fn terms_stay_small_for_older_brokers_and_never_exceed_their_stored_form() {
+        let older = level::UNIQUE_TERMS - 1;
+        assert_eq!(skip(57, older, u32::MAX), 57 + 7_295);
+        assert_eq!(epoch(skip(3 * WIDE, older, 7)), 4);
+        let largest = after_unseen(skip(WIDE - 1, level::UNIQUE_TERMS, u32::MAX));
+        assert!(i64::try_from(largest).is_ok());
+    }
 
     #[test]
     fn every_entry_of_the_latest_terms_keeps_its_id() {

@@ -50,7 +50,7 @@ pub async fn handle(
     };
     let log = PartitionData {
         leader_id: broker.metadata.controller_id(),
-        leader_epoch: i32::try_from(broker.metadata.term()).unwrap_or(i32::MAX),
+        leader_epoch: i32::try_from(broker.metadata.quorum_epoch()).unwrap_or(i32::MAX),
         high_watermark: end_offset(broker.metadata.applied_index().min(last_index)),
         current_voters: states(true),
         observers: states(false),

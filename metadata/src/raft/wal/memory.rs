@@ -11,6 +11,7 @@ use strandline_supervisor::host::spawn_blocking;
 use super::flush_callback::Waiter;
 use super::types::{WalLogId, WalPayload};
 use super::{Change, Entries, Wal, WalState};
+use crate::raft::terms;
 
 /// About what raft-log needs for a record besides its payload.
 const RECORD_BYTES: u64 = 40;
@@ -24,6 +25,8 @@ pub struct SimulatedLog(Arc<Mutex<Disk>>);
 pub struct DurableLog {
     /// The term and the node of its vote.
     pub vote: (u64, u64),
+    /// The number of elections that the term stands for.
+    pub epoch: u64,
     /// Whether that node is known to have won.
     pub is_elected: bool,
     /// Index of the last entry.
@@ -89,6 +92,7 @@ impl SimulatedLog {
         let WalState { vote, last, committed, .. } = self.0.lock().durable.state;
         DurableLog {
             vote: vote.map_or((0, 0), |vote| (vote.term, vote.node_id)),
+            epoch: vote.map_or(0, |vote| terms::epoch(vote.term)),
             is_elected: vote.is_some_and(|vote| vote.committed),
             last_index: last.map_or(0, |last| last.index),
             committed_index: committed.map_or(0, |committed| committed.index),

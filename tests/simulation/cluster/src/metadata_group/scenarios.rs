@@ -108,8 +108,8 @@ fn an_outage_does_not_delay_the_next_election() {
 /// Node 1 is elected and steps down until its timeout is the longest. Then it alone can win.
 fn step_downs() {
     let mut cluster = healthy(3);
-    let first_term = cluster.machines[&1].disk.log.durable().vote.0;
-    let has_stepped_down = |log: DurableLog| log.vote.0 > first_term + 10 && !log.is_elected;
+    let first_epoch = cluster.machines[&1].disk.log.durable().epoch;
+    let has_stepped_down = |log: DurableLog| log.epoch >= first_epoch + 5 && !log.is_elected;
     // The wrong address matters only once the open connection has broken.
     cut(&mut cluster, &[(1, 2)], seconds(3));
     while !has_stepped_down(cluster.machines[&1].disk.log.durable()) && !has_failed() {

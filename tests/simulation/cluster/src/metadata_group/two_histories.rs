@@ -42,7 +42,7 @@ struct Group {
 impl Group {
     fn found() -> Self {
         let snapshot_log_bytes = pick(&[8 << 10, 8 << 10, 64 << 20]);
-        let level = pick(&[level::TERM_STARTS - 1, level::MAX]);
+        let level = pick(&[level::UNIQUE_TERMS - 1, level::MAX]);
         let settings = Settings { level, snapshot_log_bytes, ..Settings::new(3, 3) };
         let cluster = found(settings);
         let disks = cluster.machines.into_iter().map(|(node, it)| (node, it.disk)).collect();
@@ -140,7 +140,7 @@ impl Group {
     /// purged when it has some hundred entries.
     fn continue_history(&mut self, nodes: &[NodeId]) -> Uuid {
         let topic_id = self.write(nodes, pick(&[5, 5, 40, 700]));
-        if self.settings.level < level::TERM_STARTS {
+        if self.settings.level < level::UNIQUE_TERMS {
             // Its snapshots are compared by the progress of the nodes, which is noted twice a second.
             // After a restart, a node knows that this entry is committed only if another has followed.
             self.run_for(Duration::from_secs(1));
