@@ -18,7 +18,7 @@ use strandline_protocol::clock::Clock;
 use super::bootstrap::failed;
 use super::node::Storage;
 use super::other_history;
-use super::terms::after_unseen;
+use super::terms::{TermStarts, after_unseen};
 use super::types::{Entry, EntryBytes, LogId, Membership, Vote};
 use crate::command::ProposerId;
 use crate::command::batch::{self, NumberedCommand};
@@ -68,6 +68,17 @@ impl QuorumRecovery {
     /// node has met.
     pub fn may_be_other_history(&self, term: u64) -> bool {
         self.other_term.is_some_and(|other| other <= term)
+    }
+
+    /// Whether this node has met another history, or its log has another term at the entry
+    /// `stored`, which is an index and a term.
+    pub fn has_split(&self, stored: Option<(u64, u64)>) -> bool {
+        let purged = TermStarts::from_current(&self.storage.snapshots);
+        let own = |index| self.storage.log.gauge().id_at(index).or_else(|| purged.id_at(index));
+        let differs = |(index, term)| {
+            index <= self.last_index() && own(index).is_some_and(|id| id.leader_id.term != term)
+        };
+        self.other_term.is_some() || stored.is_some_and(differs)
     }
 
     /// Index of the last entry. The member with the highest one has lost least.

@@ -56,7 +56,7 @@ impl StateMachine {
             meta.map_or_else(Default::default, |meta| (meta.last_log_id, meta.last_membership));
         let index = last_applied.map_or(0, |log_id| log_id.index);
         let published = Arc::new(Published::new(&mut image, index, clock));
-        let (term_starts, pending) = (term_starts(&snapshots), Arc::default());
+        let (term_starts, pending) = (TermStarts::from_current(&snapshots), Arc::default());
         Self { image, last_applied, membership, term_starts, published, pending, snapshots }
     }
 
@@ -102,10 +102,6 @@ impl StateMachine {
         }
         applied
     }
-}
-
-fn term_starts(snapshots: &SnapshotStore) -> TermStarts {
-    snapshots.current().map(|stored| TermStarts::from_header(&stored.header)).unwrap_or_default()
 }
 
 fn position(log_id: LogId) -> RaftPosition {
@@ -228,7 +224,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.image = Image { tables, topology_changed: true, ..image };
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
-        self.term_starts = term_starts(&self.snapshots);
+        self.term_starts = TermStarts::from_current(&self.snapshots);
         let index = self.last_applied.map_or(0, |log_id| log_id.index);
         self.published.publish(&mut self.image, index);
         Ok(())

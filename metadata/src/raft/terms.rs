@@ -18,7 +18,7 @@ use super::types::{LogId, Raft};
 use crate::level;
 use crate::published::Published;
 use crate::records::RaftLogId;
-use crate::snapshot::Header;
+use crate::snapshot::{Header, SnapshotStore};
 
 /// The first term that has an upper half.
 const WIDE: u64 = 1 << u32::BITS;
@@ -41,7 +41,7 @@ pub(crate) fn epoch(term: u64) -> u64 {
 
 /// A term above all that lost members may have begun after `term`.
 pub(super) fn after_unseen(term: u64) -> u64 {
-    (epoch(term) + UNSEEN_EPOCHS) * WIDE
+    term + UNSEEN_EPOCHS * if term < WIDE { 1 } else { WIDE }
 }
 
 /// The term from which a process with the number `random` starts an election after `term`.
@@ -84,6 +84,10 @@ impl TermStarts {
         Self(header.record.term_starts.iter().map(messages::log_id).collect())
     }
 
+    pub(super) fn from_current(snapshots: &SnapshotStore) -> Self {
+        snapshots.current().map(|stored| Self::from_header(&stored.header)).unwrap_or_default()
+    }
+
     pub(super) fn records(&self) -> Vec<RaftLogId> {
         self.0.iter().copied().map(messages::log_id_record).collect()
     }
@@ -111,7 +115,7 @@ mod tests {
     #[test]
     fn an_election_raises_the_epoch_by_one_in_a_term_that_is_unique_to_its_process() {
         let randoms = [0, 1, 10_000, 1 << 16, u32::MAX - 1];
-        for term in [1, 57, 9_999_999, 3 * WIDE, 4 * WIDE - 1, after_unseen(57)] {
+        for term in [1, 57, 9_999_999, 3 * WIDE, 4 * WIDE - 1] {
             let terms = randoms.map(|random| skip(term, level::UNIQUE_TERMS, random) + 1);
             assert!(terms.is_sorted_by(|a, b| term < *a && a < b), "{terms:?}");
             assert_eq!(terms.map(epoch), [epoch(term) + 1; 5]);
@@ -123,6 +127,7 @@ mod tests {
         let older = level::UNIQUE_TERMS - 1;
         assert_eq!(skip(57, older, u32::MAX), 57 + 7_295);
         assert_eq!(epoch(skip(3 * WIDE, older, 7)), 4);
+        assert_eq!([57, 57 * WIDE].map(after_unseen), [1_000_057, 1_000_057 * WIDE]);
         let largest = after_unseen(skip(WIDE - 1, level::UNIQUE_TERMS, u32::MAX));
         assert!(i64::try_from(largest).is_ok());
     }

@@ -37,7 +37,11 @@ impl Tier {
         if self.lineage() == Lineage::Behind { Err(TierError::StoreAhead) } else { Ok(()) }
     }
 
-    pub(super) async fn wait_for_lineage(&self) -> Result<(), TierError> {
+    /// Waits for the first comparison.
+    ///
+    /// # Errors
+    /// `StoreAhead` if that is its result, and `Metadata` if it takes too long.
+    pub async fn wait_for_lineage(&self) -> Result<(), TierError> {
         if self.lineage() == Lineage::Unchecked {
             let mut lineage = self.watch_lineage();
             let checked = async { lineage.wait_for(|is| *is != Lineage::Unchecked).await.is_ok() };

@@ -29,6 +29,11 @@ const OTHER_HISTORY: &str = "this broker has exited because the others have anot
     only this broker has, so nothing was changed. Keep this data directory, and choose a history: see \
     \"Two histories\" in docs/operations/runbook.md";
 
+const STORE_MAY_DIFFER: &str = "\nThe other brokers have continued with another history. If they have \
+    written it to the object store, this broker will upload nothing, and its partitions will have no \
+    leader. To give up their history, run `strandline tier adopt --execute` after the start. For the \
+    other choices, see \"Two histories\" in docs/operations/runbook.md.\n";
+
 pub(super) fn run(
     configured: &Configured,
     lost: &[u64],
@@ -57,7 +62,9 @@ async fn recover(
     let lost: BTreeSet<u64> = lost.iter().copied().collect();
     check_lost(&settings, &recovery, own, &lost).await?;
     let (last, lost_text) = (recovery.last_index(), list(&mut lost.iter()));
-    if let Some((restore, term)) = newer_backup(&settings, last).await {
+    let backup = backup(&settings).await;
+    let stored = backup.as_ref().map(|(_, entry)| *entry);
+    if let Some((restore, (_, term))) = backup.filter(|(_, (index, _))| *index > last) {
         ensure!(!recovery.may_be_other_history(term), "{OTHER_HISTORY}");
         note(format!(
             "Broker {own} has the metadata up to entry {last}, and the object store has a newer \
@@ -90,21 +97,31 @@ async fn recover(
          committed.\n\
          Brokers {lost_text} must never start again with their old data directories."
     ));
+    let has_split = recovery.has_split(stored);
+    if has_split && settings.get(&TIER_URL).is_some() {
+        note(STORE_MAY_DIFFER);
+    }
     if let Some(code) = early_exit(consent, format)? {
         return Ok(code);
     }
     recovery.exclude(own, &lost).await?;
+    note_next_steps(&lost);
+    let report =
+        json!({ "broker": own, "lost": lost, "last_entry": last, "two_histories": has_split });
+    result(format, &report)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn note_next_steps(lost: &BTreeSet<u64>) {
     note(
         "Start this broker and all others that remain. Each partition then continues with the best \
          of their logs and the object store's newest records; `strandline cluster status` names \
          those that still wait. Then start new brokers to replace the lost ones.",
     );
     note("Unless they have the cluster.slot of the lost ones, also run:");
-    for id in &lost {
+    for id in lost {
         note(format!("  strandline cluster replace {id}"));
     }
-    result(format, &json!({ "broker": own, "lost": lost, "last_entry": last }))?;
-    Ok(ExitCode::SUCCESS)
 }
 
 /// Checks that the brokers are members, that they do not respond, and that the others are no
@@ -139,14 +156,13 @@ async fn check_lost(
     Ok(())
 }
 
-/// The restore of the store's state, if that has metadata after entry `last`, and the term in which
-/// it ends.
-async fn newer_backup(settings: &Settings, last: u64) -> Option<(Restore, u64)> {
+/// The restore of the store's state, and the index and term of its last metadata entry.
+async fn backup(settings: &Settings) -> Option<(Restore, (u64, u64))> {
     let (url, clock) =
         (settings.get(&TIER_URL)?, Arc::new(SystemClock::default()) as Arc<dyn Clock>);
     let compared = async {
         let restore = restore::new(settings, restore::open(&url, &clock).await?, &clock);
-        anyhow::Ok(restore.term_after(last).await?.map(|term| (restore, term)))
+        anyhow::Ok(restore.last_entry().await?.map(|entry| (restore, entry)))
     };
     Box::pin(compared).await.unwrap_or_else(|error| {
         note(format!("Cannot tell whether {url} has a newer state than this broker: {error:#}\n"));

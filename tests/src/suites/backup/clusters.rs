@@ -186,8 +186,6 @@ pub(super) fn outvoted_history(site: &mut Site) -> Result<()> {
     nodes[..2].iter_mut().try_for_each(Node::revert_disk)?;
     start_all(&mut nodes[..2])?;
     let records = orders.write(&nodes[0], "other")?;
-    // Both histories may begin with the same leader in the same term, and then have the same ids.
-    add_entries(&nodes[0], 30)?;
     nodes[..2].iter_mut().try_for_each(Node::kill)?;
 
     nodes[1..].iter_mut().try_for_each(Node::spawn)?;
@@ -252,6 +250,40 @@ pub(super) fn two_histories(site: &mut Site) -> Result<()> {
         std::fs::rename(newer.data.join("superseded").join(part), newer.data.join(part))?;
     }
     read_without_store(&mut newer)
+}
+
+/// Two brokers have adopted the bucket with older disks. The third has the longer history, which is
+/// kept as the runbook describes.
+pub(super) fn minority_history(site: &mut Site) -> Result<()> {
+    let mut others = found(site)?;
+    let orders = Topic::create(&others[0], "orders", &[SEALED])?;
+    orders.wait_for_replicas(&others)?;
+    let mut newer = others.pop().context("no broker")?;
+    let lost = format!("{},{}", others[0].id()?, others[1].id()?);
+    others.iter_mut().try_for_each(Node::snapshot_disk)?;
+    orders.write(&newer, "kept")?;
+    add_entries(&newer, 300)?;
+    let records = orders.write(&newer, "last")?;
+    newer.snapshot()?;
+    newer.kill()?;
+    others.iter_mut().try_for_each(Node::revert_disk)?;
+
+    start_all(&mut others)?;
+    others[0].wait_for_gauge("strandline_tier_blocked", &["cause=\"store_ahead\""])?;
+    eventually(|| others[0].admin("tier adopt --execute")?.output())?;
+    orders.write(&others[0], "given-up")?;
+    others[0].snapshot()?;
+    others.into_iter().try_for_each(Node::destroy)?;
+
+    let recover = format!("cluster recover --yes --output json --lost {lost}");
+    let report: Value = serde_json::from_str(&newer.configured(&recover)?.output()?)?;
+    ensure!(report["two_histories"] == true, "the report is {report}");
+    newer.start()?;
+    newer.admin("tier adopt --execute")?.output()?;
+    orders.expect(&newer, &records)?;
+    newer.snapshot()?;
+    newer.destroy()?;
+    orders.expect(&site.start_restored(None)?, &records)
 }
 
 /// The cluster keeps running during a restore, and has no segment that would tie it to its life.

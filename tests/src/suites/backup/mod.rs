@@ -46,6 +46,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("older disks reject writes until they are adopted", clusters::older_disks),
     ("a stale survivor recovers what was uploaded", clusters::stale_survivor),
     ("a recovery refuses the history of the others", clusters::two_histories),
+    ("one broker's history takes the bucket back", clusters::minority_history),
     ("of two histories, that of the majority continues", clusters::outvoted_history),
     ("a former cluster without segments is locked out", clusters::locked_out),
     ("a topic that was linked early gets its replicas", clusters::linked_early),

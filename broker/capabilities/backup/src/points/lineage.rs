@@ -124,8 +124,11 @@ impl LineageCheck {
     async fn step(&self) -> Result<bool, RestoreError> {
         let is_known = self.metadata.topology().is_store_ahead();
         if !is_known && self.tier.lineage() == Lineage::Unchecked {
+            let life = self.tier.backup().store_id();
             match self.is_store_ahead().await? {
                 None => return Ok(false),
+                // An operator has begun a new life meanwhile.
+                Some(true) if life != self.tier.backup().store_id() => return Ok(false),
                 Some(true) => drop(self.metadata.propose(SetConfigs::store_ahead(true)).await?),
                 Some(false) => self.tier.set_lineage(Lineage::Current),
             }
@@ -249,6 +252,18 @@ impl LineageCheck {
             .boxed()
         });
         stream::iter(checks.collect::<Vec<_>>()).buffered(CONCURRENT_LISTINGS).try_collect().await
+    }
+
+    /// [`Self::keep_own_history`] after the adoption of a store that another life had, which is
+    /// compared only from then on.
+    ///
+    /// # Errors
+    /// If the comparison takes too long, or the store or the metadata fails.
+    pub async fn complete_adoption(&self) -> Result<(), RestoreError> {
+        match self.tier.wait_for_lineage().await {
+            Err(TierError::StoreAhead) => self.keep_own_history().await,
+            compared => Ok(compared?),
+        }
     }
 
     /// Continues the cluster's own, older history as a new life. The restore points of the newer

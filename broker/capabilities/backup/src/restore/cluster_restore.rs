@@ -213,21 +213,20 @@ impl Restore {
         })
     }
 
-    /// If the store has a restore point after entry `metadata_index`, the term of the last entry of
-    /// the point that a restore would use.
+    /// The last metadata entry in the store: its index, and the term in which the restore point ends
+    /// that a restore would use. `None` if the present life has no point.
     ///
     /// # Errors
     /// If the store fails, or has no complete state of a cluster.
-    pub async fn term_after(&self, metadata_index: u64) -> Result<Option<u64>, RestoreError> {
+    pub async fn last_entry(&self) -> Result<Option<(u64, u64)>, RestoreError> {
         let cluster_id = cluster_in(self.store.as_ref()).await?;
         let backup = BackupStore::new(Arc::clone(&self.store), cluster_id, Uuid::ZERO);
         let (catalog, store_id) = (backup.catalog().await?, backup.owner().await?);
-        let last = catalog.points_of(store_id).next_back();
-        if last.is_none_or(|point| point.metadata_index.unsigned_abs() <= metadata_index) {
+        let Some(last) = catalog.points_of(store_id).next_back() else {
             return Ok(None);
-        }
+        };
         let (point, _) = Point::find(&backup, &catalog, None, self.clock.unix_millis()).await?;
-        Ok(Some(point.metadata.term()))
+        Ok(Some((last.metadata_index.unsigned_abs(), point.metadata.term())))
     }
 
     /// Moves the data of a stopped broker aside, so that the restore can replace it. The restore

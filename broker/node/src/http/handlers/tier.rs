@@ -197,12 +197,16 @@ pub(super) async fn footprint(cx: &Session, _: GetFootprint) -> Result<Footprint
 }
 
 pub(super) async fn adopt(cx: &Session, _: AdoptStore) -> Result<()> {
-    let inventory = cx.inventory()?;
-    if let Ok(StoreServices { lineage, .. }) = cx.store() {
-        let kept = Box::pin(lineage.keep_own_history()).await;
-        kept.map_err(|error| Code::Conflict.because(error))?;
+    let (inventory, store) = (cx.inventory()?, cx.store().ok());
+    let failed = |error| Code::Conflict.because(error);
+    if let Some(StoreServices { lineage, .. }) = store {
+        Box::pin(lineage.keep_own_history()).await.map_err(failed)?;
     }
-    inventory.adopt().await.map_err(|reason| Code::Conflict.because(reason))
+    inventory.adopt().await.map_err(|reason| Code::Conflict.because(reason))?;
+    if let Some(StoreServices { lineage, .. }) = store {
+        Box::pin(lineage.complete_adoption()).await.map_err(failed)?;
+    }
+    Ok(())
 }
 
 pub(super) async fn start_move(cx: &Session, request: MoveTier) -> Result<Operation> {
