@@ -255,8 +255,7 @@ impl TierDriver {
                 () = stop.cancelled() => break,
                 Some(done) = self.work.join_next(), if !self.work.is_empty() => self.task_finished(done.ok()),
                 () = waker.woken() => {}
-
-                _ = lineage.changed() => {}
+                _ = lineage.changed() => self.claim.until = Duration::ZERO,
                 () = tokio::time::sleep(idle) => {}
             }
         }
@@ -407,8 +406,9 @@ impl TierDriver {
 
     /// When to claim the prefix, or to refresh the claim.
     fn claim_at(&self) -> Duration {
-        let refresh = self.tier.refresh_at().unwrap_or_default();
-        self.claim.until.max(refresh)
+        // A claim also fails while the prefix is held, if the store has a newer history.
+        let refresh = self.tier.refresh_at().filter(|_| self.claim.failure.is_none());
+        refresh.unwrap_or(self.claim.until)
     }
 
     fn start_claim(&mut self) {
@@ -417,8 +417,9 @@ impl TierDriver {
         }
         self.claim.running = true;
         let tier = Arc::clone(&self.tier);
+        let is_refresh_due = tier.refresh_at().is_some_and(|at| at <= self.clock.monotonic());
         self.spawn(StoreJob::Uploads, async move {
-            TaskResult::Claimed(if tier.is_claimed() {
+            TaskResult::Claimed(if tier.is_claimed() && is_refresh_due {
                 tier.refresh().await
             } else {
                 tier.claim().await
