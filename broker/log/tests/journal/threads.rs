@@ -57,6 +57,7 @@ fn readers_see_the_right_bytes_while_files_are_copied_and_recycled() {
         .map(|p| journal.create_log(tp(p), PartitionLogOptions::default()).unwrap())
         .collect();
     let done = AtomicBool::new(false);
+    let has_copied = || journal.stats().files_recycled > 0 && journal.stats().bytes_copied > 0;
     std::thread::scope(|scope| {
         for log in &logs {
             let _ = scope.spawn(|| {
@@ -68,7 +69,8 @@ fn readers_see_the_right_bytes_while_files_are_copied_and_recycled() {
                 }
             });
         }
-        for round in 0..3000 {
+        // On a busy machine, housekeeping may not get to run during the first rounds.
+        for round in (0..60_000).take_while(|round| *round < 3000 || !has_copied()) {
             append(&logs[round % 5], 3000);
             if round % 50 == 0 {
                 // The last log is slow and pins every file.
@@ -85,8 +87,7 @@ fn readers_see_the_right_bytes_while_files_are_copied_and_recycled() {
         journal.flush().unwrap();
         done.store(true, Ordering::Relaxed);
     });
-    let stats = journal.stats();
-    assert!(stats.files_recycled > 0 && stats.bytes_copied > 0, "{stats:?}");
+    assert!(has_copied(), "{:?}", journal.stats());
     let ends: Vec<_> = logs.iter().map(|log| log.log_end_offset()).collect();
     drop((logs, journal));
     let (journal, report) = open_os(dir.path(), true);

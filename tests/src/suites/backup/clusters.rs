@@ -186,6 +186,8 @@ pub(super) fn outvoted_history(site: &mut Site) -> Result<()> {
     nodes[..2].iter_mut().try_for_each(Node::revert_disk)?;
     start_all(&mut nodes[..2])?;
     let records = orders.write(&nodes[0], "other")?;
+    // A vote does not count if the voter has fewer entries than the candidate has recorded for it.
+    add_entries(&nodes[0], 100)?;
     nodes[..2].iter_mut().try_for_each(Node::kill)?;
 
     nodes[1..].iter_mut().try_for_each(Node::spawn)?;
