@@ -14,8 +14,8 @@ use strandline_protocol::TopicPartition;
 use strandline_supervisor::{Phase, Supervisor};
 use strandline_tiering::store::instrument::Operation;
 use strandline_tiering::{
-    Keys, LedPartition, LocalBackfill, ParsedKey, RetentionSettings, TierDriver, TierError,
-    TierHost, TierMode, TierOptions,
+    Keys, LedPartition, Lineage, LocalBackfill, ParsedKey, RetentionSettings, TierDriver,
+    TierError, TierHost, TierMode, TierOptions,
 };
 
 use crate::fault::{Fault, FaultStore};
@@ -286,6 +286,25 @@ async fn a_store_that_is_away_at_the_start_is_claimed_and_used_when_it_comes() {
     down.store(false, Ordering::SeqCst);
     settle(&mut task, &fixture, 60).await;
     assert_all_tiered(&fixture, &logs);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_claim_that_failed_on_a_newer_history_is_repeated_before_the_next_refresh() {
+    let fixture = Fixture::new(options());
+    let host = Host::new(fixture.log.clone(), Vec::new(), RetentionSettings::default());
+    let mut task = TierDriver::new(fixture.tier.clone(), host, fixture.clock.clone());
+    // The claim takes the prefix first, and then waits for the comparison.
+    fixture.tier.set_lineage(Lineage::Unchecked);
+    task.pass().await;
+    tokio::task::yield_now().await;
+    fixture.tier.set_lineage(Lineage::Behind);
+    settle(&mut task, &fixture, 1).await;
+    assert!(fixture.tier.problem().is_some());
+
+    fixture.tier.set_lineage(Lineage::Current);
+    assert!(fixture.tier.is_claimed(), "the failed claim still holds the prefix");
+    settle(&mut task, &fixture, 5).await;
+    assert!(fixture.tier.problem().is_none());
 }
 
 #[tokio::test]
