@@ -69,14 +69,15 @@ pub(super) struct Campaign {
 
 impl Campaign {
     /// Starts an election if a majority would vote for this node. A request of a leader, a vote
-    /// for another candidate, or the next campaign cancels it. Returns whether there was such a
-    /// majority, also if it came too late.
+    /// for another candidate, the next campaign, or the success of an earlier one cancels it.
+    /// Returns whether there was such a majority, also if it came too late.
     pub(super) fn start(self) -> impl Future<Output = bool> {
         self.contact.expect_leader();
         let began = self.contact.last_sign_of_leader();
         async move {
             let has_majority = self.ask_voters().await;
-            if !has_majority || self.contact.last_sign_of_leader() > began {
+            let is_late = self.contact.last_sign_of_leader() > began || self.leadership.is_own();
+            if !has_majority || is_late {
                 return has_majority;
             }
             self.contact.expect_leader();

@@ -79,8 +79,9 @@ impl Elections {
                 }
                 if *refused == Some(self.contact.last_sign_of_leader()) { 0 } else { *count }
             };
-            if self.leadership.is_own() {
-                // It would otherwise campaign before all others when it steps down.
+            if self.contact.is_ready_leader(&self.leadership) {
+                // Until its first commit, a concurrent election can depose it. The quick campaigns
+                // must then go on, because it may be the only node that can win.
                 self.contact.forget_leader_end();
             }
             if self.contact.leader_end().is_none() {

@@ -44,6 +44,8 @@ impl ActiveController {
                     () = leadership.changed(leader) => continue,
                 };
                 tracing::warn!("this controller steps down, because {cause}");
+                // It would otherwise campaign before all others.
+                self.contact.forget_leader_end();
                 self.contact.defer_to_others();
                 self.contact.expect_leader();
                 raise_term(&self.writer.raft, led.term + 1).await;
