@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_metadata::NO_BROKER;
 use strandline_transport::{Lane, LinkError, Rpc, Service};
 
 use super::records::{ReachAnswer, ReachRequest};
@@ -38,13 +39,21 @@ pub struct Survey {
     pub stopping: BTreeSet<i32>,
 }
 
+fn on_both_ports(brokers: Vec<i32>) -> ReachRequest {
+    ReachRequest { brokers, both_ports: true, forward_to: NO_BROKER }
+}
+
 impl Replication {
     pub(super) fn serve_reach_requests(self: Arc<Self>) -> impl Future<Output = ()> {
         REACH.serve(Some(Arc::clone(self.link())), self, Self::answer)
     }
 
     async fn answer(self: Arc<Self>, asked: ReachRequest) -> Result<ReachAnswer, LinkError> {
-        Ok(self.probe(&asked).await)
+        if asked.forward_to == NO_BROKER {
+            return Ok(self.probe(&asked).await);
+        }
+        let (broker, asked) = (asked.forward_to, ReachRequest { forward_to: NO_BROKER, ..asked });
+        Ok(self.reached_by(broker, &asked).await.unwrap_or_default())
     }
 
     async fn probe(&self, asked: &ReachRequest) -> ReachAnswer {
@@ -61,22 +70,35 @@ impl Replication {
     }
 
     /// The brokers that `broker` reaches now, `None` if it does not answer.
-    pub(super) async fn reached_by(
-        &self,
-        broker: i32,
-        asked: &ReachRequest,
-    ) -> Option<ReachAnswer> {
+    async fn reached_by(&self, broker: i32, asked: &ReachRequest) -> Option<ReachAnswer> {
         if broker == self.node_id() {
             return Some(self.probe(asked).await);
         }
         REACH.call(Some(self.link()), broker, asked, ANSWER_TIMEOUT).await.ok()
     }
 
+    /// The live brokers that `broker` can replicate with. If it does not answer, the controller asks it.
+    pub(super) async fn replication_peers(&self, broker: i32) -> Option<Vec<i32>> {
+        let topology = self.metadata().topology();
+        let others = topology.live_brokers().map(|it| it.broker_id).filter(|id| *id != broker);
+        let asked = ReachRequest { brokers: others.collect(), ..ReachRequest::default() };
+        if let Some(answer) = self.reached_by(broker, &asked).await {
+            return Some(answer.reached);
+        }
+        let controller = self.metadata().controller_id();
+        if [NO_BROKER, broker, self.node_id()].contains(&controller) {
+            return None;
+        }
+        // A controller of version 0.8 answers for itself. It reaches this broker, so nothing is handed over.
+        let forwarded = ReachRequest { forward_to: broker, ..asked };
+        Some(self.reached_by(controller, &forwarded).await?.reached)
+    }
+
     /// Has `brokers` probe each other now. One that does not answer reaches none.
     pub async fn survey(&self, brokers: &BTreeSet<i32>) -> Survey {
         let others = |from: i32| brokers.iter().copied().filter(move |id| *id != from);
         let asked = brokers.iter().copied().map(async |from| {
-            let request = ReachRequest { brokers: others(from).collect(), both_ports: true };
+            let request = on_both_ports(others(from).collect());
             (from, self.reached_by(from, &request).await.unwrap_or_default())
         });
         let mut survey = Survey::default();
@@ -95,7 +117,7 @@ impl Replication {
             let topology = self.metadata().topology();
             let live = topology.live_brokers().map(|broker| broker.broker_id);
             let peers = live.filter(|id| *id != self.node_id()).collect();
-            let request = ReachRequest { brokers: peers, both_ports: true };
+            let request = on_both_ports(peers);
             let reached = self.probe(&request).await.reached;
             let mut failures = self.peer_failures();
             let missed = request.brokers.into_iter().filter(|id| !reached.contains(id));

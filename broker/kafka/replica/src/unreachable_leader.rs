@@ -1,9 +1,10 @@
 //! A leader that its followers cannot reach hands over to one of them.
 //!
-//! Heartbeats and replication use different ports. If only the second is blocked, the leader stays
-//! alive, loses its followers, and refuses all writes. The follower that was last in sync has every
-//! committed record, because nothing is committed without it. It becomes the leader if it cannot
-//! reach this broker, and can reach enough others. So the leadership never moves back and forth.
+//! Heartbeats and replication use different ports. If only the second is blocked, or only the links
+//! to its followers are cut, the leader stays alive, loses its followers, and refuses all writes.
+//! The follower that was last in sync has every committed record, because nothing is committed
+//! without it. It becomes the leader if it cannot reach this broker, and can reach enough others.
+//! So the leadership never moves back and forth.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,6 @@ use strandline_metadata::{PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
 
 use super::leadership_transfer::CONCURRENT_TRANSFERS;
-use super::records::ReachRequest;
 use super::replication::Replication;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -46,13 +46,7 @@ impl Replication {
         for (_, partition) in &stuck {
             for candidate in partition.eligible.iter().filter(is_live) {
                 if !reached.contains_key(candidate) {
-                    let others =
-                        topology.live_brokers().map(|it| it.broker_id).filter(|id| id != candidate);
-                    let asked = ReachRequest { brokers: others.collect(), both_ports: false };
-                    reached.insert(
-                        *candidate,
-                        self.reached_by(*candidate, &asked).await.map(|it| it.reached),
-                    );
+                    reached.insert(*candidate, self.replication_peers(*candidate).await);
                 }
             }
         }

@@ -361,10 +361,21 @@ impl LoadAnswer {
     pub const KIND: u16 = 159;
 }
 
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct ReachRequest {
     pub brokers: Vec<i32>,
     pub both_ports: bool,
+    pub forward_to: i32,
+}
+
+impl Default for ReachRequest {
+    fn default() -> Self {
+        Self {
+            brokers: Default::default(),
+            both_ports: Default::default(),
+            forward_to: -1,
+        }
+    }
 }
 
 impl ReachRequest {
@@ -376,6 +387,7 @@ impl ReachRequest {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.both_ports = r.bool()?,
+                    1 => s.forward_to = r.i32()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -389,8 +401,9 @@ impl ReachRequest {
         let s = self;
         w.array(f, &s.brokers, |w, x| { w.i32(*x); Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(s.both_ports));
+            w.unsigned_varint(u32::from(s.both_ports) + u32::from(s.forward_to != -1));
             if s.both_ports { w.tagged_field(0, |w| { w.bool(s.both_ports); Ok(()) })?; }
+            if s.forward_to != -1 { w.tagged_field(1, |w| { w.i32(s.forward_to); Ok(()) })?; }
         }
         Ok(())
     }
@@ -402,6 +415,7 @@ impl ReachRequest {
         let mut s = Self::default();
         s.brokers = (0..g.count()).map(|_| g.i32()).collect();
         s.both_ports = g.bool();
+        s.forward_to = g.i32();
         let _ = (g, v);
         s
     }

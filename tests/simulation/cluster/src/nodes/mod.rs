@@ -24,8 +24,8 @@ use strandline_seeds::{first_seed, seed_count};
 use self::plan::Plan;
 use self::progress::{SETTLED_TIMEOUT, write_timeout};
 use self::scenarios::{
-    CUT_FOLLOWERS, IDLE_HUNG_DISK, INVARIANT, OUTGROWN_MOVE, RESTORED_MOVE, SECOND_STOP, SHUT_OUT,
-    SLOW_DISK, SLOW_LINK, STALE_LEADER, VOTER_CHANGE, WRONG_CLOCKS,
+    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, OUTGROWN_MOVE, RESTORED_MOVE,
+    SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER, VOTER_CHANGE, WRONG_CLOCKS,
 };
 use self::truth::NOTICE_TIMEOUT;
 use self::whole_nodes::WholeNodes;
@@ -46,6 +46,7 @@ pub(crate) const HISTORIES: &[History] = &[
     WRONG_CLOCKS,
     VOTER_CHANGE,
     CUT_FOLLOWERS,
+    CUT_LEADER,
     SLOW_DISK,
     OUTGROWN_MOVE,
     STALE_LEADER,

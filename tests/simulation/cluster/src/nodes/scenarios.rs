@@ -21,6 +21,7 @@ use crate::simulator::trace::{fail, has_failed};
 pub(super) const WRONG_CLOCKS: History = History { name: "wrong-clocks", run: wrong_clocks };
 pub(super) const VOTER_CHANGE: History = History { name: "voter-change", run: voter_change };
 pub(super) const CUT_FOLLOWERS: History = History { name: "cut-followers", run: cut_followers };
+pub(super) const CUT_LEADER: History = History { name: "cut-leader", run: cut_leader };
 pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_disk };
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
@@ -163,6 +164,37 @@ fn stale_leader() {
 #[test]
 fn a_deposed_leader_does_not_call_a_batch_out_of_order() {
     STALE_LEADER.check(1, 1);
+}
+
+fn cut_leader() {
+    let mut cluster = healthy(5);
+    cluster.run_for(seconds(30));
+    cluster.await_topology("the balancer has moved replicas", seconds(30), |topology| {
+        topology.partitions().all(|(_, it)| it.reassignment.is_none())
+    });
+    let (controller, topology) =
+        (id(cluster.controller().unwrap()), cluster.newest().unwrap().topology());
+    let places =
+        cluster.product.clients.ledger.lock().partitions.keys().copied().collect::<Vec<_>>();
+    let mut partitions =
+        places.into_iter().filter_map(|place| Some((place, registration(&topology, place)?)));
+    let (place, former) = partitions.find(|(_, it)| !it.replicas.contains(&controller)).unwrap();
+    let leader = former.leader.unsigned_abs().into();
+    for follower in former.replicas.iter().filter(|id| **id != former.leader) {
+        cluster.inject(Fault::Cut(leader, follower.unsigned_abs().into()), UNTIL_HEALED);
+        cluster.inject(Fault::Cut(follower.unsigned_abs().into(), leader), UNTIL_HEALED);
+    }
+    let timeout = write_timeout(&cluster.product.clients.plan);
+    cluster.await_topology("its followers take over", timeout, |topology| {
+        registration(topology, place)
+            .is_some_and(|it| it.isr.len() == 2 && !it.isr.contains(&former.leader))
+    });
+    cluster.finish();
+}
+
+#[test]
+fn a_leader_that_reaches_the_controller_and_no_follower_hands_over() {
+    CUT_LEADER.check(1, 1);
 }
 
 fn slow_link() {
