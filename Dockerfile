@@ -1,5 +1,5 @@
 # The images of Strandline, for amd64 and arm64: see docs/operations/containers.md.
-ARG RUST_IMAGE=rust:1.95-bookworm
+ARG RUST_IMAGE=rust:1.100-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim
 ARG CONDA_IMAGE=condaforge/miniforge3:latest
 

@@ -37,7 +37,7 @@ jobs:
       - name: Build on Debian 12, whose glibc is the oldest that the programs support
         if: runner.os == 'Linux'
         run: |
-          docker run --rm --volume "$PWD:/source" --workdir /source rust:1.95-bookworm \
+          docker run --rm --volume "$PWD:/source" --workdir /source rust:1.100-bookworm \
             cargo build --locked --profile dist -p strandline -p strandline-table-writer
       - name: Build
         if: runner.os == 'macOS'

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_metadata::records::{CommitOffsets, OffsetCommit, OffsetCommitTopic};
 use strandline_metadata::{Metadata, Registration};
 
@@ -41,7 +41,7 @@ async fn child() {
     }
     let (shard, shard_epoch) = shard(&metadata, "g");
     let last = metadata.tables().committed_offset("g", &uuid(10), 0).map_or(0, |o| o.offset);
-    for offset in last + 1.. {
+    for offset in last + 1..i64::MAX {
         let commit = OffsetCommit { offset, ..OffsetCommit::default() };
         let topics = vec![OffsetCommitTopic { topic_id: uuid(10), partitions: vec![commit] }];
         let command = CommitOffsets {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rand::distr::Alphanumeric;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_metadata::{Metadata, RaftTimers};
 use strandline_transport::MemoryNetwork;
 use tempfile::TempDir;

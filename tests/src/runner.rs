@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use clap::Parser;
+use rand::RngExt;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use strandline_harness::{say, workspace};
 
 use crate::execute::Executor;
@@ -53,7 +53,6 @@ struct Options {
 }
 
 /// The runner's whole program.
-#[must_use]
 pub fn main() -> ExitCode {
     let options = Options::parse();
     if options.list {
@@ -91,7 +90,7 @@ fn run(options: &Options) -> Result<bool> {
         (gate::rounds()?, Amount::Ci)
     } else {
         let (suites, amount) = chosen(&options.suites)?;
-        let seed = options.seed.unwrap_or_else(|| SmallRng::from_os_rng().random());
+        let seed = options.seed.unwrap_or_else(|| rand::make_rng::<SmallRng>().random());
         if let Some(dir) = &options.child {
             return Executor { dir, amount, seed }.run_here(suites[0]).map(|()| true);
         }

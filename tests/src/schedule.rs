@@ -72,7 +72,7 @@ impl<'a> Schedule<'a> {
 #[cfg(test)]
 mod tests {
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
     use crate::suites::SUITES;

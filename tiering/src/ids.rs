@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use strandline_protocol::Uuid;
 
 /// Makes ids.
@@ -14,7 +14,7 @@ pub(crate) struct Ids {
 impl Ids {
     /// From a seed in tests, else from the operating system.
     pub(crate) fn new(seed: Option<u64>) -> Self {
-        let rng = seed.map_or_else(SmallRng::from_os_rng, SmallRng::seed_from_u64);
+        let rng = seed.map_or_else(rand::make_rng, SmallRng::seed_from_u64);
         Self { rng: Mutex::new(rng) }
     }
 

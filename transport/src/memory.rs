@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_protocol::Uuid;
 use strandline_supervisor::spawn_owned;
 use tokio::sync::{broadcast, mpsc};

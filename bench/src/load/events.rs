@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use anyhow::Result;
 use bytes::Bytes;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::RecordBatchBuilder;

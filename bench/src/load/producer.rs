@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use rand::rngs::SmallRng;
-use rand::{RngCore as _, SeedableRng as _};
+use rand::{Rng as _, SeedableRng as _};
 use strandline_protocol::clock::{Clock as _, SystemClock};
 use strandline_protocol::codec::Records;
 use strandline_protocol::compression::Codec;

@@ -11,8 +11,8 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use futures::TryStreamExt as _;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
+use rand::Rng as _;
 use rand::rngs::SmallRng;
-use rand::{RngCore as _, SeedableRng as _};
 use serde_json::Value;
 use strandline_harness::http::get_ok;
 use strandline_protocol::clock::{Clock as _, SystemClock};
@@ -131,7 +131,7 @@ fn write(bootstrap: &str, admin: &str, duration: Duration) -> Result<Vec<Step>> 
 /// Equal records would be compressed to almost nothing.
 fn random_record(bytes: usize) -> Result<Bytes> {
     let mut value = vec![0_u8; bytes];
-    SmallRng::from_os_rng().fill_bytes(&mut value);
+    rand::make_rng::<SmallRng>().fill_bytes(&mut value);
     let mut builder = RecordBatchBuilder::new(Codec::None);
     builder.append(SystemClock::default().unix_millis(), None, Some(&value), &[])?;
     Ok(builder.build()?)

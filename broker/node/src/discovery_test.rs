@@ -13,7 +13,7 @@ use object_store::{
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_metadata::has_log;
 use strandline_resources::random_bytes;
 use strandline_settings::own_settings::CLUSTER_CERTIFICATES;
@@ -237,7 +237,7 @@ impl ObjectStore for Deficient {
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
         let result = self.store.get_opts(location, options).await?;
-        match self.denied.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)) {
+        match self.denied.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)) {
             Ok(_) => Err(object_store::Error::NotFound {
                 path: location.to_string(),
                 source: "NoSuchKey".into(),

@@ -81,6 +81,7 @@ impl PeerClient {
         self.network.link.as_ref().ok_or_else(alone)
     }
 
+    #[expect(clippy::result_large_err, reason = "openraft's error type")]
     async fn ask<A, E>(&self, request: Request) -> Result<A, RPCError<u64, Member, E>>
     where
         A: strandline_protocol::codec::Message,

@@ -67,6 +67,7 @@ impl Terms {
     }
 
     /// Starts an election in a term after `seen`, and after this node's own.
+    #[expect(clippy::result_large_err, reason = "openraft's error type")]
     pub(super) async fn elect(&self, raft: &Raft, seen: u64) -> Result<(), Fatal<u64>> {
         let own = raft.server_metrics().borrow().vote.leader_id.term;
         let level = self.published.topology().level;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::{RecordBatchBuilder, patch_max_timestamp};
 

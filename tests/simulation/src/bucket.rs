@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_carrier::{
     Carrier, Inbox, Outbox, OutboxOptions, Outgoing, SectionPointer, StreamId, open, seal,
 };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_metadata::records::*;
 use strandline_metadata::simulated::SimulatedMetadata;
 use strandline_metadata::{Command, NO_BROKER, PartitionRegistration, Topology};

@@ -1,7 +1,7 @@
 //! One broker or three, which a suite kills while something else goes on.
 
 use anyhow::Result;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use strandline_harness::broker::Broker;
 use strandline_harness::cluster::{Cluster, NODES};

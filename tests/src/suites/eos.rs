@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use strandline_harness::broker::BrokerOptions;
 use strandline_harness::carriers::Route;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use rand::Rng;
+use rand::RngExt;
 use strandline_harness::batch::batch;
 use strandline_harness::broker::{Broker, BrokerOptions, refuses};
 use strandline_harness::command::Cmd;

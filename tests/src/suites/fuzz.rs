@@ -1,5 +1,4 @@
-//! `fuzz`: the six fuzz targets, ten minutes each. Needs the nightly compiler and cargo-fuzz, so it
-//! runs in `full` only.
+//! `fuzz`: the six fuzz targets, ten minutes each. It runs in `full` only.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -48,11 +47,11 @@ fn run(run: &mut Run) -> Result<()> {
     targets.sort();
     ensure!(targets.len() >= TARGETS, "{} fuzz targets, {TARGETS} wanted", targets.len());
     let cargo_fuzz = tools::cargo_fuzz()?;
-    let corpus = nightly().args(["run", "--quiet", "--example", "corpus"]).dir(&dir);
+    let corpus = unstable_cargo().args(["run", "--quiet", "--example", "corpus"]).dir(&dir);
     corpus.timeout(Duration::from_secs(1_800)).output().context("first inputs")?;
     let path = search_path(&cargo_fuzz)?;
     let fuzz = |command: &str| {
-        let fuzz = nightly().args(["fuzz", command, "--fuzz-dir", "."]);
+        let fuzz = unstable_cargo().args(["fuzz", command, "--fuzz-dir", "."]);
         let sanitizer = format!("quarantine_size_mb={QUARANTINE_MIB}");
         fuzz.env("PATH", &path).env("ASAN_OPTIONS", sanitizer).dir(&dir)
     };
@@ -77,10 +76,9 @@ fn run(run: &mut Run) -> Result<()> {
     Ok(())
 }
 
-/// Cargo of the nightly compiler. The runner itself was started by the pinned one, whose choice
-/// would win otherwise.
-fn nightly() -> Cmd {
-    Cmd::new("rustup").args(["run", "nightly", "cargo"])
+/// The pinned compiler with its unstable options, which the sanitizer needs.
+fn unstable_cargo() -> Cmd {
+    Cmd::new("cargo").env("RUSTC_BOOTSTRAP", "1")
 }
 
 /// The search path with the folder of `program` in front.

@@ -18,7 +18,7 @@ pub(crate) fn check() -> Result<Vec<String>> {
     let mut complaints = Vec::new();
     for path in workspace::tracked_files()? {
         let is_rust = path.extension().is_some_and(|extension| extension == "rs");
-        // The fuzz targets are a workspace of their own, for the nightly compiler.
+        // The fuzz targets are a workspace of their own, for unstable compiler options.
         let is_ours = is_rust && !path.components().any(|part| part.as_os_str() == "fuzz");
         if is_ours && !reached.contains(&workspace::build_root().join(&path)) {
             complaints.push(format!("`{}` belongs to no crate", path.display()));

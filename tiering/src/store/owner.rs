@@ -38,8 +38,8 @@ use object_store::{
     GetOptions, ObjectStore, ObjectStoreExt, PutMode, PutOptions, PutPayload, UpdateVersion,
 };
 use parking_lot::Mutex;
+use rand::RngExt;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
 
@@ -569,7 +569,7 @@ impl Ownership {
     fn next_record(&self, former: Option<&OwnerRecord>) -> OwnerRecord {
         let store_id = former.map(|former| former.store_id);
         let store_id = store_id.filter(|id| *id != Uuid::ZERO);
-        let new_id = || Uuid::from_random(|| SmallRng::from_os_rng().random());
+        let new_id = || Uuid::from_random(|| rand::make_rng::<SmallRng>().random());
         let now = self.clock.unix_millis();
         let record = OwnerRecord {
             cluster_id: self.cluster_id,

@@ -11,8 +11,8 @@ use std::time::Duration;
 use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, PutMode};
+use rand::RngExt;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use strandline_bucket::Change;
 use strandline_protocol::clock::SystemClock;
 
@@ -185,7 +185,7 @@ pub(super) fn timed_out(
 
 /// A unique key under the prefix, so that the checks of two clusters do not collide.
 fn probe_key(location: &StoreLocation) -> Path {
-    let name = format!("preflight-{:016x}", SmallRng::from_os_rng().random::<u64>());
+    let name = format!("preflight-{:016x}", rand::make_rng::<SmallRng>().random::<u64>());
     Path::from(location.prefix()).join(name)
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_protocol::clock::Clock as _;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::{ManifestState, TierOptions};

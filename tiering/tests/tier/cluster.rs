@@ -19,7 +19,7 @@ use object_store::memory::InMemory;
 use object_store::{ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_protocol::clock::{Clock, ManualClock, SystemClock};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::{

@@ -15,7 +15,7 @@ use object_store::ObjectStore;
 use parking_lot::Mutex;
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_log::LINKED_PRODUCER_IDS;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;

@@ -7,7 +7,7 @@ use futures::StreamExt;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
-use rand::Rng;
+use rand::RngExt;
 use strandline_tiering::{ChunkCacheOptions, ErrorKind, TierOptions};
 
 use crate::support::{Fixture, Shape, TestLog, options, read_from, rng, tp};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_tiering::{Tier, TierError, TierOptions};
 
 use crate::support::{Fixture, Shape, TestLog, options, read_from, tp};

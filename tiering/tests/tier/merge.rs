@@ -9,7 +9,7 @@ use futures::TryStreamExt as _;
 use object_store::memory::InMemory;
 use object_store::{ObjectMeta, ObjectStoreExt as _};
 use parking_lot::Mutex;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::clock::Clock as _;
 use strandline_protocol::compression::Codec;
@@ -330,7 +330,7 @@ async fn every_fault_at_every_request_of_a_merge_is_survived() {
             let counter = Arc::clone(&left);
             let plan = move |_, _, _: &_| {
                 let before =
-                    counter.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
+                    counter.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1));
                 (before == Ok(1)).then_some(fault)
             };
             let (store, manifests) = (Arc::new(InMemory::new()), MemoryLog::new());

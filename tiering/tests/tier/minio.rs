@@ -22,10 +22,7 @@ fn endpoint() -> String {
 }
 
 fn unique() -> String {
-    format!(
-        "{:016x}",
-        rand::Rng::random::<u64>(&mut <rand::rngs::SmallRng as rand::SeedableRng>::from_os_rng())
-    )
+    format!("{:016x}", rand::RngExt::random::<u64>(&mut rand::make_rng::<rand::rngs::SmallRng>()))
 }
 
 fn location(endpoint: &str, bucket: &str) -> StoreLocation {

@@ -19,7 +19,7 @@ use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use strandline_log::compaction::batch_from;
 use strandline_protocol::clock::{Clock, ManualClock, SystemClock};
 use strandline_protocol::codec::Records;

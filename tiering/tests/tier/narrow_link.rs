@@ -10,7 +10,7 @@ use futures::stream::FuturesUnordered;
 use object_store::ObjectStoreExt as _;
 use object_store::memory::InMemory;
 use object_store::path::Path;
-use rand::Rng as _;
+use rand::RngExt as _;
 use strandline_tiering::store::deadline::DeadlineStore;
 use tokio::time::{Instant, sleep};
 

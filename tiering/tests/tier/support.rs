@@ -7,7 +7,7 @@ use bytes::Bytes;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
 use rand::rngs::SmallRng;
-use rand::{Rng, RngCore, SeedableRng};
+use rand::{Rng, RngExt, SeedableRng};
 use strandline_protocol::clock::{Clock, ManualClock, SystemClock};
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::RecordBatchBuilder;

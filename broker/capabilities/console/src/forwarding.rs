@@ -83,6 +83,7 @@ impl Forwarding {
 }
 
 /// The response of the broker `home`, or the request again if this broker has to answer it.
+#[expect(clippy::result_large_err, reason = "the caller gets its own request back")]
 pub(crate) async fn forward(
     incoming: &mut Incoming<'_>,
     home: i32,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_metadata::records::*;
 use strandline_metadata::simulated::SimulatedMetadata;
 use strandline_metadata::{Command, GroupWatch, Reply, Topology, coordinator_shard, level};

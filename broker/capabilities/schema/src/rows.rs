@@ -383,7 +383,7 @@ pub(crate) fn map<'a>(entries: Vec<(Cow<'a, str>, Datum<'a>)>) -> Datum<'a> {
 #[cfg(test)]
 mod tests {
     use rand::rngs::SmallRng;
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
 
     use super::*;
     use crate::{Format, Framed, Part};

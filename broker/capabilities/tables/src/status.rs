@@ -59,8 +59,7 @@ impl Tables {
             problem: problem.map(|(text, _)| text),
             complete_ms: Some(table.complete_ms).filter(|ms| *ms > 0),
             lag_seconds,
-            committed_ms: Some(progress.committed_ms)
-                .filter(|_| !progress.rows.metadata.is_empty()),
+            committed_ms: (!progress.rows.metadata.is_empty()).then_some(progress.committed_ms),
             rows: progress.rows.rows,
             bytes: progress.rows.bytes,
             files: progress.rows.files,

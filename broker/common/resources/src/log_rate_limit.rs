@@ -17,7 +17,7 @@ impl<const PER_SECOND: u64> LogRateLimit<PER_SECOND> {
     pub fn admit(&self, now: Duration) -> Option<u64> {
         let second = now.as_secs() << 32;
         let mut admitted = false;
-        let _ = self.window.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |window| {
+        let _ = self.window.try_update(Ordering::Relaxed, Ordering::Relaxed, |window| {
             let lines = if window & !0xffff_ffff == second { window & 0xffff_ffff } else { 0 };
             admitted = lines < PER_SECOND;
             admitted.then_some(second | (lines + 1))

@@ -1,7 +1,7 @@
 //! Random ids from the operating system.
 
-use rand::TryRngCore as _;
-use rand::rngs::OsRng;
+use rand::TryRng as _;
+use rand::rngs::SysRng;
 use strandline_protocol::codec::Uuid;
 
 /// Random bytes.
@@ -10,7 +10,7 @@ use strandline_protocol::codec::Uuid;
 /// If the operating system has no randomness, without which no id is unique.
 pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    OsRng.try_fill_bytes(&mut bytes).expect("the operating system gives random bytes");
+    SysRng.try_fill_bytes(&mut bytes).expect("the operating system gives random bytes");
     bytes
 }
 

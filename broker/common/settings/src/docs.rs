@@ -103,7 +103,7 @@ fn entry(page: &mut String, setting: &Setting, level: &str) {
     if setting.scope == Scope::Topic && !stored_data.is_empty() {
         let _ = writeln!(page, "When it changes, {stored_data}\n");
     }
-    let mut facts = vec![format!("{}", setting.kind.name().to_lowercase())];
+    let mut facts = vec![setting.kind.name().to_lowercase()];
     if setting.unit != Unit::None {
         facts.push(format!("in {}", setting.unit.name()));
     }

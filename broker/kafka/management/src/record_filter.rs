@@ -55,7 +55,7 @@ impl RecordFilter {
             keys: key.map(encodings).unwrap_or_default(),
             key: finder(key_contains)?,
             value: finder(value_contains)?,
-            header: Some((name.to_owned(), finder(text)?)).filter(|_| !header.is_empty()),
+            header: (!header.is_empty()).then_some((name.to_owned(), finder(text)?)),
             condition: (!condition.trim().is_empty()).then(parse).transpose()?,
             times: None,
         })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_metadata::{Topology, level};
 use strandline_protocol::codec::Records;
 use strandline_protocol::compression::{Codec, compress};

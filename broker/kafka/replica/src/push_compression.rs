@@ -202,7 +202,7 @@ pub(super) fn decompress(records: Records, original_bytes: i32) -> Option<Record
 #[cfg(test)]
 mod tests {
     use rand::rngs::SmallRng;
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
     use strandline_protocol::record_batch::RecordBatchBuilder;
     use strandline_resources::{MemoryBudget, PoolName};
 

@@ -6,8 +6,8 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
-use rand::TryRngCore as _;
-use rand::rngs::OsRng;
+use rand::TryRng as _;
+use rand::rngs::SysRng;
 
 use super::platform::{self, Advice};
 use super::{BLOCK, Disk, DiskFile, DiskLock, Space, WriteAccess};
@@ -129,7 +129,7 @@ impl Disk for OsDisk {
 
     fn random_id(&self) -> io::Result<[u8; 16]> {
         let mut id = [0; 16];
-        OsRng.try_fill_bytes(&mut id).map_err(io::Error::other)?;
+        SysRng.try_fill_bytes(&mut id).map_err(io::Error::other)?;
         Ok(id)
     }
 }

@@ -259,7 +259,7 @@ impl FileIndex {
             footer.metadata_index,
             footer.last_cold_file,
         ];
-        let bases = footer.runs.chunks_exact(RUN_LEN).map(|b| Run::decode(b).base_offset);
+        let bases = footer.runs.as_chunks::<RUN_LEN>().0.iter().map(|b| Run::decode(b).base_offset);
         if !numbers.into_iter().chain(bases).all(is_offset) {
             return None;
         }
@@ -369,7 +369,7 @@ impl<'a> Runs<'a> {
     }
 
     pub(crate) fn iter(self) -> impl Iterator<Item = Run> + 'a {
-        self.bytes.chunks_exact(RUN_LEN).map(Run::decode)
+        self.bytes.as_chunks::<RUN_LEN>().0.iter().map(|b| Run::decode(b))
     }
 
     /// Index of the first run that ends above `offset`.

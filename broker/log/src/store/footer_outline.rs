@@ -74,7 +74,7 @@ impl Outline {
             if crc32c(&encoded[at..]) != page.crc {
                 return None;
             }
-            let runs = encoded[at..].chunks_exact(RUN_LEN).map(Run::decode);
+            let runs = encoded[at..].as_chunks::<RUN_LEN>().0.iter().map(|b| Run::decode(b));
             let runs = runs.filter(|run| run.end_offset() > start);
             bytes += runs.map(|run| run.length as usize).sum::<usize>();
             if bytes > wanted.bytes || page.end_offset >= wanted.offsets.end {

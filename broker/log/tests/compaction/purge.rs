@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_log::compaction::{Compaction, CompactionOptions, Progress};
 use strandline_log::disk::sim::SimDisk;
 use strandline_log::{AppendOrigin, Disk as _, Journal, PartitionLog, PartitionLogOptions};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::create_topics_request::CreatableTopic;
 use strandline_protocol::messages::delete_records_request::{

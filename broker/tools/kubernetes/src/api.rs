@@ -103,7 +103,7 @@ impl Api {
             let response = request.send().await?;
             let (status, text) = (response.status(), response.text().await?);
             if status.is_success() || status == expected {
-                return Ok(Some(text).filter(|_| status != expected));
+                return Ok((status != expected).then_some(text));
             }
             let answer: Value = serde_json::from_str(&text).unwrap_or_default();
             bail!("{status}: {}", answer["message"].as_str().unwrap_or_default())

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use bytes::{Buf as _, Bytes};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, RngCore as _, SeedableRng as _};
+use rand::{Rng as _, RngExt as _};
 use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::{RecordBatch, RecordBatchBuilder};
 
@@ -17,7 +17,7 @@ const STARTS: usize = 8 << 20;
 const DECODED_BYTES_MAX: usize = 32 << 20;
 
 pub(crate) fn random() -> SmallRng {
-    SmallRng::from_os_rng()
+    rand::make_rng()
 }
 
 /// Where a batch comes from.

@@ -47,7 +47,7 @@ pub async fn run(
     mut notify: impl FnMut(Event<'_>),
 ) -> Result<Report> {
     plan.check()?;
-    let run_id: u64 = rand::RngCore::next_u64(&mut batch::random());
+    let run_id: u64 = rand::Rng::next_u64(&mut batch::random());
     let name = match &plan.topic {
         Topic::Existing(name) => name.clone(),
         Topic::Temporary(_) => format!("strandline-bench-{run_id:016x}"),

@@ -207,7 +207,7 @@ impl Wal for MemoryWal {
 mod tests {
     use bytes::Bytes;
     use rand::rngs::SmallRng;
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
 
     use super::super::files::FileWal;
     use super::super::types::WalVote;

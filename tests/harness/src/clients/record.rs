@@ -151,7 +151,7 @@ fn nullable(text: &str) -> Result<Option<Vec<u8>>> {
 
 fn digits(text: &str) -> Result<Vec<u8>> {
     ensure!(text.len().is_multiple_of(2), "an odd number of hex digits");
-    let pairs = text.as_bytes().chunks_exact(2);
+    let pairs = text.as_bytes().as_chunks::<2>().0.iter();
     pairs.map(|pair| Ok(u8::from_str_radix(std::str::from_utf8(pair)?, 16)?)).collect()
 }
 

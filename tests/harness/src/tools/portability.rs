@@ -34,7 +34,7 @@ pub fn check_for_macos() -> Result<Cmd> {
     let check = check.env("CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_LINKER", "cc");
     let tools = ["CC", "AR"].map(|tool| format!("{tool}_{}", MACOS.replace('-', "_")));
     let check = tools.iter().fold(check, |check, tool| check.env(tool, stand_in.join("cc")));
-    Ok(check.args(["check", "--quiet", "--locked", "--target", MACOS]))
+    Ok(check.args(["check", "--quiet", "--locked", "--ignore-rust-version", "--target", MACOS]))
 }
 
 /// `actionlint`.

@@ -9,7 +9,6 @@
 #![cfg(target_os = "linux")]
 #![recursion_limit = "256"]
 #![allow(missing_docs, reason = "tests")]
-#![expect(clippy::unwrap_used, reason = "a failed step fails its test")]
 
 mod cluster;
 mod metadata_group;

@@ -4,7 +4,7 @@ use std::fmt::{Display, Formatter};
 use std::mem::discriminant;
 
 use anyhow::Result;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use strandline_harness::cluster::NODES;
 use strandline_harness::network::Lanes;

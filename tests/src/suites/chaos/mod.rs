@@ -11,7 +11,7 @@ mod packed;
 pub(super) mod stage;
 
 use anyhow::Result;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::clients::Client;

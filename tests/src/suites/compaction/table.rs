@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use strandline_harness::clients::{CODECS, Client, From, Reading, Topic};
 use strandline_harness::command::Cmd;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng;
+use rand::RngExt;
 use rustix::process::Signal;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::wire::Wire;

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng;
+use rand::RngExt;
 use strandline_harness::broker::BrokerOptions;
 
 use crate::shared::server::Server;

@@ -124,7 +124,7 @@ impl Detour {
         let mut answer =
             Wire::connect(&self.addresses[&LEADER])?.call(api::FIND_COORDINATOR, 1, &find)?;
         let (_throttle, error, _message) = (answer.i32()?, answer.i16()?, answer.string()?);
-        Ok(Some(answer.i32()?).filter(|_| error == 0))
+        Ok((error == 0).then_some(answer.i32()?))
     }
 }
 

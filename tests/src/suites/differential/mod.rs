@@ -43,7 +43,7 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use strandline_harness::apache_kafka::ApacheKafka;
@@ -205,7 +205,7 @@ fn files_to_play<'a>(run: &Run, sequences: &'a [Sequence], only: Option<&str>) -
     let (mut files, others): (Vec<&str>, Vec<&str>) =
         all.iter().partition(|file| file.contains(only.unwrap_or("transactions")));
     if only.is_none() {
-        files.extend(others.choose_multiple(&mut run.rng(3), ROTATING_FILES));
+        files.extend(others.sample(&mut run.rng(3), ROTATING_FILES));
     }
     run.note(format_args!("playing {} of {} files: {}", files.len(), all.len(), files.join(", ")));
     files

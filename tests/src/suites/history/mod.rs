@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::clients::{Client, Span, Topic};
 use strandline_harness::command::Cmd;

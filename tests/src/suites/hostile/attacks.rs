@@ -4,7 +4,7 @@ use std::net::Shutdown;
 use std::sync::LazyLock;
 
 use anyhow::{Context, Result, bail, ensure};
-use rand::{Rng, RngCore};
+use rand::{Rng, RngExt};
 use strandline_harness::wire::{Body, Wire, api, frame};
 use strandline_protocol::codec::write_unsigned_varint;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use strandline_harness::batch::{TIMESTAMP, batch, bomb};
 use strandline_harness::wire::Wire;
 use strandline_protocol::compression::Codec;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::json;
 use strandline_harness::batch::{batch, bomb};
 use strandline_harness::http::read_status;

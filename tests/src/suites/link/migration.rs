@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use strandline_client::{EARLIEST, LATEST};
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::batch::batch;

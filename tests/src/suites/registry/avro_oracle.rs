@@ -5,7 +5,7 @@
 
 use anyhow::{Result, ensure};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 use strandline_harness::tools::avro_oracle;
 use strandline_schema::{Format, Policy, Schema};

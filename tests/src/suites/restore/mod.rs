@@ -16,7 +16,7 @@ use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::clients::{Client, From, Span, Topic};

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use futures::FutureExt as _;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_health::{HealthMonitor, HealthOptions};
 use strandline_log::disk::sim::SimDisk;
 use strandline_log::{Journal, JournalOptions, PartitionLog};

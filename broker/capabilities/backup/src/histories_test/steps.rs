@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use strandline_log::{AppendOrigin, TransactionEnd};
 use strandline_metadata::records::{

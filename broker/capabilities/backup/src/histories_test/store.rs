@@ -17,7 +17,7 @@ use object_store::{
 };
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_protocol::clock::Clock;
 use strandline_supervisor::spawn_owned;
 use tokio::time::sleep;

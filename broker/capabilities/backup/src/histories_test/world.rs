@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_log::Journal;
 use strandline_metadata::records::{
     CreateTopic, InitCluster, PartitionAssignment, RegisterBroker, config_values,

@@ -278,9 +278,8 @@ impl Source {
     }
 
     fn spend(&self, bytes: usize) -> Result<()> {
-        let spent = self
-            .room
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |of| of.checked_sub(bytes));
+        let spent =
+            self.room.try_update(Ordering::Relaxed, Ordering::Relaxed, |of| of.checked_sub(bytes));
         spent
             .map(drop)
             .map_err(|_| anyhow!("{} has more schemas than a registry here can hold", self.base))

@@ -1,7 +1,7 @@
 //! Random histories of one key, with wrong clocks, repeated events, rejected records and compaction.
 
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::key_history::{KeyHistory, KeyState};
 use crate::risks::{Risks, is_below};

@@ -64,7 +64,7 @@ pub(crate) fn run(jar: &Path, root: &Path) -> Result<()> {
     let mut archive = zip::ZipArchive::new(fs::File::open(jar)?)?;
     for index in 0..archive.len() {
         let mut file = archive.by_index(index)?;
-        let Some(name) = file.name().strip_prefix(SCHEMAS).map(str::to_owned) else {
+        let Some(name) = file.name()?.strip_prefix(SCHEMAS).map(str::to_owned) else {
             continue;
         };
         if !name.ends_with(".json") {

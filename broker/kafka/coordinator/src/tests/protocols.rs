@@ -345,7 +345,7 @@ impl World {
             // Waits for others, or for a durable record. A client that gives up asks again.
             Err(TryRecvError::Empty) if !lost => return false,
             Err(_) => None,
-            Ok(answer) => Some(answer).filter(|_| !lost),
+            Ok(answer) => (!lost).then_some(answer),
         };
         client.pending = None;
         match answer {

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::fetch_response::PartitionData;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use object_store::ObjectStoreExt as _;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use strandline_log::compaction::{Compaction, CompactionOptions, Progress, empty_batches};
 use strandline_log::{AppendOrigin, PartitionLog, TransactionEnd};

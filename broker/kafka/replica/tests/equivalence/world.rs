@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use object_store::memory::InMemory;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use strandline_log::disk::sim::SimDisk;
 use strandline_log::{Journal, JournalOptions, PartitionLog, PartitionLogOptions};
 use strandline_metrics::Counter;

@@ -6,7 +6,7 @@ use super::rows::{Dialect, Quoting, Row, Rows};
 use super::sample::{End, Sample};
 
 /// Of equally good ones, the last is taken.
-const DELIMITERS: [u8; 4] = [b'|', b',', b';', b'\t'];
+const DELIMITERS: [u8; 4] = *b"|,;\t";
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Layout {

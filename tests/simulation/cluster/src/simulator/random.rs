@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rand::distr::uniform::{SampleRange, SampleUniform};
 use rand::rngs::SmallRng;
-use rand::{Rng as _, RngCore as _, SeedableRng as _};
+use rand::{Rng as _, RngExt as _, SeedableRng as _};
 use strandline_protocol::Uuid;
 
 thread_local! {

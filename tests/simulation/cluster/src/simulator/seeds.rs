@@ -1,8 +1,6 @@
 //! Runs each history in a process of its own. tokio seeds its runtimes with a counter of the
 //! process, so a history would otherwise depend on those before it.
 
-#![expect(clippy::print_stdout, reason = "the reports of tests")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;

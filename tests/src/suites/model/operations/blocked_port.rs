@@ -1,7 +1,7 @@
 //! Blocks the replication port of one broker, and writes to every topic meanwhile.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_harness::needs::Need;
 use strandline_harness::network::Network;

@@ -2,7 +2,7 @@
 //! revoke an earlier certificate. Every later comparison logs in with all certificates of the history.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use rcgen::DnValue;
 use serde_json::{Value, json};

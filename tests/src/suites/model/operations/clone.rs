@@ -1,7 +1,7 @@
 //! `topic clone`, of a topic as it is now or as it was at a restore point.
 
 use anyhow::{Context as _, Result};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};

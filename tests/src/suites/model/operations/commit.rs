@@ -1,7 +1,7 @@
 //! Commits an offset of a group, with metadata.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};

@@ -1,7 +1,7 @@
 //! Makes a topic compact eagerly, and overwrites its keys.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::produce::write_some;

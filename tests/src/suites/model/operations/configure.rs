@@ -1,7 +1,7 @@
 //! Changes one config of a topic.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::table::is_upsert;

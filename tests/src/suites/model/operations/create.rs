@@ -1,7 +1,7 @@
 //! Creates a tiered topic, possibly under the name of a deleted one.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::configure::CHOICES;

@@ -2,7 +2,7 @@
 //! must be here.
 
 use anyhow::{Context, Result};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::commit::commit;

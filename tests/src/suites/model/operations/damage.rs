@@ -2,7 +2,7 @@
 //! wrong, a restore must be complete.
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::restore_copy::check_copy;

@@ -1,7 +1,7 @@
 //! Deletes the beginning of each partition of a topic, or all of its records.
 
 use anyhow::{Context, Result};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_client::LATEST;
 use strandline_protocol::messages::DeleteRecordsRequest;

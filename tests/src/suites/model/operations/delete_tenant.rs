@@ -1,7 +1,7 @@
 //! Deletes the tenant, which erases it. A new tenant of that name must inherit nothing.
 
 use anyhow::{Context, Result};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::erase::complete;

@@ -2,7 +2,7 @@
 //! completed, no file may have its records, and no restore may ever bring them back.
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 

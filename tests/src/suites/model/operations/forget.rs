@@ -3,7 +3,7 @@
 //! Some values are below the log start by then, and some are shared with a clone.
 
 use anyhow::{Context as _, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use rand::seq::IteratorRandom as _;
 use serde_json::Value;
@@ -38,9 +38,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     };
     let mut ids = fill(world, random, &name)?;
     let topic = world.topic(&name)?;
-    ids.extend(
-        topic.logs.iter().flat_map(|log| log.replaced_ids()).choose_multiple(random, SAMPLES),
-    );
+    ids.extend(topic.logs.iter().flat_map(|log| log.replaced_ids()).sample(random, SAMPLES));
     if !world.cluster.is_whole() {
         let ended = world.cluster.admin(&format!("topic forget {name}"))?.finish()?;
         ensure!(!ended.is_success(), "it succeeded while a broker is down: {}", ended.all());

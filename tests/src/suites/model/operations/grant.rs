@@ -1,7 +1,7 @@
 //! Creates a user, and adds or removes ACLs of a topic: for that user, and for the groups in its token.
 
 use anyhow::{Context, Result};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::messages::create_acls_request::AclCreation;
 use strandline_protocol::messages::delete_acls_request::DeleteAclsFilter;

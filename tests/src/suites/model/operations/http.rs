@@ -1,7 +1,7 @@
 //! Writes and reads records over HTTP. The reference believes what a response says about each record.
 
 use anyhow::{Context as _, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::json;
 use strandline_harness::http::Answer;

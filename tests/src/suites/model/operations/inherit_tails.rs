@@ -2,7 +2,7 @@
 //! records, the cluster is destroyed and restored.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::produce::write_some;

@@ -1,7 +1,7 @@
 //! Looks at a topic as a person would: for the records of a key, and for the lag of its groups.
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 //! The limit often stays, and the other operations then keep within it.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::json;
 use strandline_protocol::ErrorCode;

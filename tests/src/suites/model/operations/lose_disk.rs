@@ -1,7 +1,7 @@
 //! A broker loses its disk. The one that starts in its slot replaces it without a command.
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::rolling_restart::wait_until_synced;

@@ -2,7 +2,7 @@
 //! newest records of partitions without a replica there are only in the store's tails.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::lose_last::follow_advice;

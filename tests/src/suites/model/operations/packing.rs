@@ -1,7 +1,7 @@
 //! Turns the packing of a topic's batches off and on, and checks by the counters that leaders follow.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::wait::wait_until;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_harness::tools;
 

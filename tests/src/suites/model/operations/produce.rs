@@ -1,7 +1,7 @@
 //! Writes a few batches with a plain or an idempotent producer, some with odd timestamps.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};

@@ -1,7 +1,7 @@
 //! Protects a topic, and tries every way to take records from it, also after faults.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::json;
 use strandline_protocol::ErrorCode;

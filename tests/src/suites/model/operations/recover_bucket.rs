@@ -2,7 +2,7 @@
 //! deleted, and runs `tier recover`. The history continues with what was recovered.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_harness::minio::Minio;
 

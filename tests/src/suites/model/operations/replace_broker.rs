@@ -1,7 +1,7 @@
 //! Adds a broker, and drains and removes another one or replaces it after its loss.
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};

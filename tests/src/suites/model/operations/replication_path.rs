@@ -2,7 +2,7 @@
 //! path, so that the other operations and faults meet it.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use strandline_harness::carriers::{PATH, Route};

@@ -3,7 +3,7 @@
 //! Any time within `tier.trash.retention` must work, however long ago the point before it was made.
 
 use anyhow::{Context, Result};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::Value;
 

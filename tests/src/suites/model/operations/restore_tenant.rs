@@ -1,7 +1,7 @@
 //! `tenant restore` to an acknowledged point. Nothing outside the tenant may change.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::clone::is_too_old;

@@ -2,7 +2,7 @@
 //! must repair its copy.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::record_batch::{BatchHeader, PACKED_HEADER_LEN};
 

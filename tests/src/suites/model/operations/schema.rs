@@ -1,7 +1,7 @@
 //! Registers a schema for a topic, or deletes its subject. No id may ever be given twice.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 //! If the verification finds no difference, the copy must keep all that the source has to keep.
 
 use anyhow::{Context, Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::Value;
 use strandline_client::{EARLIEST, LATEST};

@@ -2,7 +2,7 @@
 //! from a loss there.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_harness::latency::LatencyProxy;
 use strandline_harness::minio::Minio;

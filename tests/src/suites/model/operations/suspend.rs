@@ -2,7 +2,7 @@
 //! restart and in a restore point, and afterwards it must have all that it had.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};

@@ -1,7 +1,7 @@
 //! Creates the tenant, and a topic within it under a name that the operator may use as well.
 
 use anyhow::{Result, ensure};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use serde_json::json;
 

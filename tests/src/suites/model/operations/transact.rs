@@ -2,7 +2,7 @@
 //! later step to decide.
 
 use anyhow::Result;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
 use super::{Done, Needs, Operation, Role};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
 use bytes::{Bytes, BytesMut};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::SmallRng;
 use strandline_protocol::codec::{Records, StrBytes};
 use strandline_protocol::compression::Codec;

@@ -38,7 +38,7 @@ impl Jvm {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("java 17 or newer is on the path");
+            .expect("java is on the path");
         Self {
             stdin: child.stdin.take().expect("piped"),
             stdout: BufReader::new(child.stdout.take().expect("piped")),
