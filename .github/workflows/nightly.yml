@@ -16,6 +16,14 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-java@v4
+        with: { distribution: temurin, java-version: "25" }
+      - uses: actions/setup-go@v5
+        with: { go-version: "1.27", cache: false }
+      - uses: actions/setup-node@v4
+        with: { node-version: "26" }
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
       # Root is needed for loop devices, namespaces and Debian packages.
       - run: sudo env "PATH=$PATH" "HOME=$HOME" CI=true tests/run
 

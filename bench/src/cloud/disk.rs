@@ -27,7 +27,7 @@ impl SlowDisk {
         let (source, library) = (dir.path().join("slow_disk.c"), dir.path().join("slow_disk.so"));
         std::fs::write(&source, SOURCE)?;
         Cmd::new("cc")
-            .args(["-Wall", "-Werror", "-O2", "-shared", "-fPIC"])
+            .args(["-std=c23", "-Wall", "-Werror", "-O2", "-shared", "-fPIC"])
             .arg(format!("-DDELAY_NANOSECONDS={}", Self::DELAY.as_nanos()))
             .arg(source)
             .args(["-ldl", "-o"])

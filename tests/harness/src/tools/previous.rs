@@ -27,6 +27,9 @@ pub fn previous_program() -> Result<PathBuf> {
             .arg(COMMIT)
             .output()?;
         Cmd::new("tar").arg("--extract").arg("--file").arg(&archive).dir(folder).output()?;
+        // With today's compiler, so that nobody has to install a second one.
+        let toolchain = "rust-toolchain.toml";
+        std::fs::copy(workspace::root().join(toolchain), tree.join(toolchain))?;
         // Cargo compares file times, so in a shared target directory it would take today's
         // crates for up-to-date builds of the old sources.
         let target = tree.join("target");
