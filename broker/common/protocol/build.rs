@@ -13,10 +13,11 @@ fn main() {
     // Without such a line, cargo runs this again whenever a file of the crate changes.
     println!("cargo::rerun-if-changed=Cargo.toml");
     println!("cargo::rustc-check-cfg=cfg(test_hooks, long_searches)");
-    // `PROFILE` only tells `debug` from `release`. The name is in `ci/build/PACKAGE/out`.
+    // `PROFILE` only tells `debug` from `release`. The name is in `ci/build/PACKAGE/HASH/out`.
     let is_debug = env::var("PROFILE").is_ok_and(|profile| profile == "debug");
     let out_dir = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
-    if is_debug && out_dir.ancestors().nth(3).is_some_and(|profile| profile.ends_with("ci")) {
+    let build = out_dir.ancestors().find(|folder| folder.ends_with("build"));
+    if is_debug && build.is_some_and(|build| build.ends_with("ci/build")) {
         println!("cargo::rustc-cfg=test_hooks");
         println!("cargo::rustc-cfg=long_searches");
     }
