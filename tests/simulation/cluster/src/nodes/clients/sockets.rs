@@ -31,17 +31,30 @@ pub(super) struct Sockets {
     bootstrap: Arc<Mutex<Vec<NodeId>>>,
     /// The broker that is asked for metadata.
     any: Mutex<Option<NodeId>>,
+    /// The one that was asked before. Kafka's clients also back off from a broker that failed.
+    avoided: Mutex<Option<NodeId>>,
     open: Mutex<BTreeMap<NodeId, mpsc::Sender<Exchange>>>,
 }
 
 impl Sockets {
     pub(super) fn new(network: Network, bootstrap: Arc<Mutex<Vec<NodeId>>>) -> Self {
-        Self { network, bootstrap, any: Mutex::default(), open: Mutex::default() }
+        let (any, avoided) = (Mutex::default(), Mutex::default());
+        Self { network, bootstrap, any, avoided, open: Mutex::default() }
     }
 
     /// The broker may be cut off, and know nothing new.
     pub(super) fn ask_another(&self) {
-        *self.any.lock() = None;
+        if let Some(asked) = self.any.lock().take() {
+            *self.avoided.lock() = Some(asked);
+        }
+    }
+
+    fn choose(&self) -> NodeId {
+        let (mut nodes, avoided) = (self.bootstrap.lock().clone(), *self.avoided.lock());
+        if nodes.iter().any(|node| Some(*node) != avoided) {
+            nodes.retain(|node| Some(*node) != avoided);
+        }
+        pick(&nodes)
     }
 }
 
@@ -49,7 +62,7 @@ impl Forwarder for Sockets {
     fn forward(&self, broker: Option<i32>, request: Bytes) -> ForwardedResponse {
         let node = match broker {
             Some(id) => id.unsigned_abs().into(),
-            None => *self.any.lock().get_or_insert_with(|| pick(&self.bootstrap.lock())),
+            None => *self.any.lock().get_or_insert_with(|| self.choose()),
         };
         let mut open = self.open.lock();
         open.retain(|_, socket| !socket.is_closed());
