@@ -8,6 +8,7 @@ use super::node::Node;
 use super::promises::expect_failure;
 use super::site::Site;
 use super::topic::{SEALED, Topic};
+use crate::shared::common::remove_objects;
 
 const LOST: &str = "a record that is lost";
 const MISSING: &str = "20 offsets of orders are not in the object store";
@@ -16,7 +17,7 @@ const MISSING: &str = "20 offsets of orders are not in the object store";
 fn lose(site: &Site) -> Result<()> {
     let found = site.find(LOST)?;
     ensure!(!found.is_empty(), "no object has the records");
-    Ok(found.iter().try_for_each(|(path, _)| std::fs::remove_file(path))?)
+    remove_objects(found.into_iter().map(|(path, _)| path))
 }
 
 fn take_store_away(site: &Site) -> Result<()> {

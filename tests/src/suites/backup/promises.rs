@@ -12,6 +12,7 @@ use super::eventually;
 use super::node::Node;
 use super::site::Site;
 use super::topic::{NOT_TIERED, SEALED, Topic};
+use crate::shared::common::remove_objects;
 use crate::shared::records::Record;
 use crate::suites::model::now;
 
@@ -178,10 +179,7 @@ pub(super) fn lost_segments(site: &mut Site) -> Result<()> {
     })?;
     node.snapshot()?;
     // The repair would restore the segments from the tails.
-    site.objects("tail")?
-        .iter()
-        .chain(&site.objects("segment")?)
-        .try_for_each(std::fs::remove_file)?;
+    remove_objects(site.objects("tail")?.into_iter().chain(site.objects("segment")?))?;
     expect_failure(&node.admin("tier snapshot")?.finish()?, "is missing")?;
     expect_failure(&node.admin("tier verify")?.finish()?, "damaged")?;
     node.kill()?;
@@ -234,7 +232,7 @@ pub(super) fn discarded_tails(site: &mut Site) -> Result<()> {
     }
     node.snapshot()?;
     let unfinished = site.find("in the unfinished tail")?.into_iter().map(|(path, _)| path);
-    unfinished.chain(&site.objects("point")? - &points).try_for_each(std::fs::remove_file)?;
+    remove_objects(unfinished.chain(&site.objects("point")? - &points))?;
     // Otherwise the deletion would upload a segment with all records.
     node.client("topic alter orders --set remote.log.copy.disable=true")?.output()?;
     let delete_and_undelete = || {

@@ -9,7 +9,7 @@ use strandline_harness::wait::wait_until;
 use strandline_protocol::ErrorCode;
 
 use super::site::{Site, TIMEOUT, TOPIC, flip};
-use crate::shared::common::files;
+use crate::shared::common::{files, remove_objects};
 use crate::shared::records::{self, Isolation};
 use crate::shared::transaction::Transaction;
 use crate::suites::model::Session;
@@ -163,7 +163,7 @@ pub(super) fn clone(dir: &Path) -> Result<()> {
         Ok(site.wire()?.list_offset(TOPIC, 0, LATEST_TIERED)? == 19)
     })?;
     site.api()?.command(&format!("topic clone {TOPIC} copy"))?.output()?;
-    site.objects(".tail")?.iter().try_for_each(std::fs::remove_file)?;
+    remove_objects(site.objects(".tail")?)?;
     site.objects(".segment")?.iter().try_for_each(|path| flip(path, 300))?;
     site.read_topic("copy")?;
     site.cluster.stop()

@@ -13,7 +13,7 @@ use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
 use super::site::{FOREVER, TIMEOUT, TOPIC};
-use crate::shared::common::files;
+use crate::shared::common::{files, remove_objects};
 use crate::suites::admin::Api;
 
 pub(super) fn cache_size(dir: &Path) -> Result<()> {
@@ -68,7 +68,7 @@ pub(super) fn deleted_topics(dir: &Path) -> Result<()> {
     let mut tails = files(&dir.join("store"))?;
     tails.retain(|path| path.extension().is_some_and(|it| it == "tail"));
     ensure!(tails.len() >= 3, "{tails:?}");
-    tails.iter().try_for_each(std::fs::remove_file)?;
+    remove_objects(tails)?;
     api.command("topic undelete short")?.output()?;
     let end = wire.list_offset("short", 0, -1)?;
     ensure!(end == 6, "the topic is back up to {end}");
