@@ -271,15 +271,16 @@ impl Source {
             status => {
                 let error: Option<crate::Error> = serde_json::from_slice(&body).ok();
                 let reason: String =
-                    error.iter().flat_map(|of| of.message.chars()).take(300).collect();
+                    error.iter().flat_map(|error| error.message.chars()).take(300).collect();
                 bail!("{}{target} answered: {status} {reason}", self.base)
             }
         }
     }
 
     fn spend(&self, bytes: usize) -> Result<()> {
-        let spent =
-            self.room.try_update(Ordering::Relaxed, Ordering::Relaxed, |of| of.checked_sub(bytes));
+        let spent = self
+            .room
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |room| room.checked_sub(bytes));
         spent
             .map(drop)
             .map_err(|_| anyhow!("{} has more schemas than a registry here can hold", self.base))
