@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::Image;
-use crate::controller;
+use crate::controller::{self, Avoided};
 use crate::image::{
     BrokerRegistration, Brokers, Listener, PartitionRegistration, Progress, RetiredBroker, Topology,
 };
@@ -75,7 +75,9 @@ impl Image {
         }
         let is_replaced = registered.is_some_and(|it| is_other(it.journal_id, command.journal_id));
         let can_recover = self.topology.supports_recovery() && self.topology.brokers.len() > 1;
-        let slow = self.topology.slow_broker();
+        let hands_over = !repeated && self.topology.level >= level::RESTART_HANDOVER;
+        let restarted = hands_over.then_some(broker_id);
+        let avoided = Avoided { restarted, ..Avoided::of_topology(&self.topology) };
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             if is_replaced || is_older {
                 controller::lose_records(partition, broker_id, can_recover);
@@ -85,7 +87,7 @@ impl Image {
             // No process appends under an epoch that was granted to another.
             let leads = partition.leader == broker_id && !repeated;
             if leads || !controller::has_leader(brokers, partition) {
-                controller::elect_fast(brokers, partition, unclean, slow);
+                controller::elect_avoiding(brokers, partition, unclean, avoided);
             }
         });
         self.assign_shards((!repeated).then_some(broker_id));
@@ -129,11 +131,12 @@ impl Image {
     /// Follows a change of the broker that is set aside. It keeps what no other in-sync replica can lead.
     pub(super) fn relieve_slow_broker(&mut self) {
         if let Some(slow) = self.topology.slow_broker() {
+            let avoided = Avoided::of_topology(&self.topology);
             self.change_partitions(slow.id, |brokers, partition, _| {
                 let can_lead =
                     |id: &i32| *id != slow.id && brokers.get(id).is_some_and(|it| !it.is_fenced);
                 if partition.leader == slow.id && partition.isr.iter().any(can_lead) {
-                    controller::elect_fast(brokers, partition, false, Some(slow));
+                    controller::elect_avoiding(brokers, partition, false, avoided);
                 }
             });
         }
@@ -152,11 +155,11 @@ impl Image {
         }
         Arc::make_mut(broker).is_fenced = true;
         self.topology_changed = true;
-        let slow = self.topology.slow_broker();
+        let avoided = Avoided::of_topology(&self.topology);
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             controller::leave_isr(partition, broker_id);
             if partition.leader == broker_id {
-                controller::elect_fast(brokers, partition, unclean, slow);
+                controller::elect_avoiding(brokers, partition, unclean, avoided);
             }
         });
         self.assign_shards(None);

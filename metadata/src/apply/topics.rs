@@ -112,8 +112,8 @@ impl Image {
                 isr: self.live_replicas(&replicas),
                 ..PartitionRegistration::new(replicas)
             };
-            let slow = self.topology.slow_broker();
-            controller::elect_fast(&self.topology.brokers, &mut partition, false, slow);
+            let avoided = controller::Avoided::of_topology(&self.topology);
+            controller::elect_avoiding(&self.topology.brokers, &mut partition, false, avoided);
             partition.partition_epoch = 0;
             partitions.push(partition);
         }

@@ -104,6 +104,13 @@ impl Machine {
         self.handle.metadata.get()
     }
 
+    /// Takes the snapshot to which [`Fault::OlderDisk`] goes back.
+    pub(crate) fn copy_disk(&mut self) {
+        let copy = OlderCopy { disk: self.disk.copy(), taken: now(), outdated_at: None };
+        copy.disk.journal.crash();
+        self.copy.replace(copy).into_iter().for_each(|former| former.disk.discard());
+    }
+
     fn is_registered(&self) -> bool {
         let is_live = |it: &Metadata| it.topology().is_live(it.broker_id(), Some(it.incarnation()));
         self.metadata().is_some_and(is_live)
@@ -219,9 +226,13 @@ impl<P: Product> Cluster<P> {
 
     /// Injects the fault, unless the product promises nothing after it.
     pub(crate) fn inject(&mut self, fault: Fault, duration: Duration) {
-        if !self.may_inject(fault) {
-            return;
+        if self.may_inject(fault) {
+            self.force(fault, duration);
         }
+    }
+
+    /// Injects the fault. The caller knows that the cluster has to survive it.
+    pub(crate) fn force(&mut self, fault: Fault, duration: Duration) {
         self.simulator.inject(fault, duration);
         self.clear_up();
         match fault {
@@ -342,9 +353,7 @@ impl<P: Product> Cluster<P> {
                 && machine.loss.is_none()
                 && machine.copy.as_ref().is_none_or(is_due)
             {
-                let copy = OlderCopy { disk: machine.disk.copy(), taken: now(), outdated_at: None };
-                copy.disk.journal.crash();
-                machine.copy.replace(copy).into_iter().for_each(|former| former.disk.discard());
+                machine.copy_disk();
             }
         }
         let differs =

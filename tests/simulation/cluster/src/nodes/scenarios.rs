@@ -25,6 +25,7 @@ pub(super) const CUT_LEADER: History = History { name: "cut-leader", run: cut_le
 pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_disk };
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
+pub(super) const RECENT_COPY: History = History { name: "recent-copy", run: recent_copy };
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
 pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
@@ -164,6 +165,27 @@ fn stale_leader() {
 #[test]
 fn a_deposed_leader_does_not_call_a_batch_out_of_order() {
     STALE_LEADER.check(1, 1);
+}
+
+/// The copy is newer than the progress in the metadata, so nobody can tell that it lacks a record.
+fn recent_copy() {
+    let mut cluster = healthy(3);
+    for _ in 0..3 {
+        let leader = leading_follower(&mut cluster);
+        cluster.machines.get_mut(&leader).unwrap().copy_disk();
+        let copied = now();
+        cluster.expect("a later write is acknowledged", seconds(10), |cluster| {
+            cluster.product.clients.ledger.lock().partition(("events", 0)).last_write > copied
+        });
+        cluster.force(Fault::OlderDisk(leader), Duration::from_millis(100));
+        cluster.run_for(seconds(15));
+    }
+    cluster.finish();
+}
+
+#[test]
+fn a_leader_that_returns_at_once_with_a_recent_copy_of_its_disk_loses_nothing() {
+    RECENT_COPY.check(1, 1);
 }
 
 fn cut_leader() {
