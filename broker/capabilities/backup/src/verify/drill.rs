@@ -21,7 +21,7 @@ use strandline_protocol::record_batch::batch_headers;
 use strandline_replica::Partitions;
 use strandline_supervisor::{JobSpec, Phase, Supervisor};
 use strandline_tiering::store::{HOUSEKEEPING_REQUESTS, ReadOnlyStore};
-use strandline_tiering::{BackupStore, ErrorKind, StoreJob, TierError};
+use strandline_tiering::{BackupStore, ErrorKind, StoreFaultClass, StoreJob, TierError};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::RestoreError;
@@ -101,31 +101,60 @@ impl Drills {
                 tokio::time::sleep(interval.min(CHECK_INTERVAL_MAX)).await;
                 let last_ms = metadata.topology().last_drill().map_or(0, |drill| drill.time_ms);
                 let is_due = self.points.now_ms().abs_diff(last_ms) as u128 >= interval.as_millis();
-                if is_due && metadata.is_controller() {
-                    let report = job.watch(self.drill(None, true, None).boxed()).await;
-                    if let Some(problem) = report.problems.first() {
-                        tracing::error!(
-                            "the restore drill has failed; `strandline tier drill` shows all \
-                             problems: {problem}"
-                        );
-                    }
+                if is_due
+                    && metadata.is_controller()
+                    && let Err(reason) = job.watch(self.drill_on_schedule().boxed()).await
+                {
+                    tracing::warn!("the restore drill is postponed: {reason}");
                 }
             }
         });
     }
 
-    /// Why the backup does not follow the cluster. Any broker may be the reason, and a finding may be
-    /// out of date, so a doubt is settled by an attempt.
-    async fn stale_backup(&self) -> Option<String> {
+    /// Runs a light drill, or returns why it stays due. Health reports an outage by itself, and a
+    /// failed drill would outlast that by a whole interval.
+    async fn drill_on_schedule(&self) -> Result<(), String> {
+        self.check_backup_follows().await?;
+        let mut report = DrillReport::default();
+        match StoreJob::Drill.run(self.restore(None, true, None, &mut report).boxed()).await {
+            Err(RestoreError::Store(error))
+                if error.store_class().is_some_and(StoreFaultClass::is_outage) =>
+            {
+                return Err(error.explain());
+            }
+            restored => report.problems.extend(restored.err().map(|error| error.to_string())),
+        }
+        if let Some(problem) = report.problems.first() {
+            // A broker that has failed meanwhile leaves the newest point incomplete.
+            self.check_backup_follows().await?;
+            tracing::error!(
+                "the restore drill has failed; `strandline tier drill` shows all problems: {problem}"
+            );
+        }
+        self.record(report.problems.is_empty()).await;
+        Ok(())
+    }
+
+    async fn record(&self, has_passed: bool) {
+        let drill = DrillRecord { time_ms: self.points.now_ms(), has_passed };
+        let recorded = self.points.service.metadata.propose(SetConfigs::last_drill(drill));
+        if let Err(error) = recorded.await {
+            tracing::warn!("cannot record the result of the restore drill: {error}");
+        }
+    }
+
+    /// Fails with the reason why the backup does not follow the cluster. Any broker may be the
+    /// reason, and a finding may be out of date, so a doubt is settled by an attempt.
+    async fn check_backup_follows(&self) -> Result<(), String> {
         let report = self.points.health.report(Freshness::Now).await;
         let kinds = [HealthKind::Uploads, HealthKind::RestorePoints, HealthKind::History];
         let is_doubtful = report.findings.iter().any(|finding| kinds.contains(&finding.kind));
         if !is_doubtful && self.points.service.tier.problem().is_none() {
-            return None;
+            return Ok(());
         }
         match self.points.take(Effort::Routine).boxed().await {
-            Ok(taken) => taken.incompleteness(),
-            Err(error) => Some(format!("no new points are made: {error}")),
+            Ok(taken) => taken.incompleteness().map_or(Ok(()), Err),
+            Err(error) => Err(format!("no new points are made: {error}")),
         }
     }
 
@@ -155,16 +184,12 @@ impl Drills {
             return report;
         }
         if at_ms.is_none() {
-            report.problems.extend(self.stale_backup().await);
+            report.problems.extend(self.check_backup_follows().await.err());
         }
         report.problems.dedup();
         report.passed = report.problems.is_empty();
         if at_ms.is_none() {
-            let drill = DrillRecord { time_ms: self.points.now_ms(), has_passed: report.passed };
-            let recorded = self.points.service.metadata.propose(SetConfigs::last_drill(drill));
-            if let Err(error) = recorded.await {
-                tracing::warn!("cannot record the result of the restore drill: {error}");
-            }
+            self.record(report.passed).await;
         }
         report
     }

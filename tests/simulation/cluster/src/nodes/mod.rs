@@ -24,7 +24,7 @@ use strandline_seeds::{first_seed, seed_count};
 use self::plan::Plan;
 use self::progress::{SETTLED_TIMEOUT, write_timeout};
 use self::scenarios::{
-    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, OUTGROWN_MOVE, RECENT_COPY,
+    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, LATE_DRILL, OUTGROWN_MOVE, RECENT_COPY,
     RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER, VOTER_CHANGE,
     WRONG_CLOCKS,
 };
@@ -57,6 +57,7 @@ pub(crate) const HISTORIES: &[History] = &[
     SECOND_STOP,
     SHUT_OUT,
     RESTORED_MOVE,
+    LATE_DRILL,
     INVARIANT,
 ];
 

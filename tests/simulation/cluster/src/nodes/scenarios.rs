@@ -31,6 +31,7 @@ pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
 pub(super) const SHUT_OUT: History = History { name: "shut-out", run: shut_out };
 pub(super) const RESTORED_MOVE: History = History { name: "restored-move", run: restored_move };
+pub(super) const LATE_DRILL: History = History { name: "late-drill", run: late_drill };
 pub(super) const INVARIANT: History = History { name: "invariant", run: invariant };
 
 const UNTIL_HEALED: Duration = Duration::from_secs(3_600);
@@ -217,6 +218,31 @@ fn cut_leader() {
 #[test]
 fn a_leader_that_reaches_the_controller_and_no_follower_hands_over() {
     CUT_LEADER.check(1, 1);
+}
+
+fn late_drill() {
+    let mut plan = steady_plan();
+    plan.settings.push(("tier.drill.interval", "10000".to_owned()));
+    let mut cluster = found(Settings::new(3, 3), plan);
+    let last_drill = |cluster: &Cluster| cluster.newest()?.topology().last_drill();
+    cluster
+        .expect("a drill passes", seconds(90), |it| last_drill(it).is_some_and(|it| it.has_passed));
+    let before = last_drill(&cluster).map(|drill| drill.time_ms);
+    for node in cluster.nodes() {
+        cluster.inject(Fault::SilentStore(node), seconds(120));
+    }
+    if cluster.run_until(seconds(120), |it| last_drill(it).is_some_and(|it| !it.has_passed)) {
+        fail("an outage of the store counts as a failed drill");
+    }
+    cluster.expect("the next drill passes", seconds(120), |cluster| {
+        last_drill(cluster).is_some_and(|drill| drill.has_passed && Some(drill.time_ms) > before)
+    });
+    cluster.finish();
+}
+
+#[test]
+fn a_scheduled_drill_waits_for_the_end_of_an_outage() {
+    LATE_DRILL.check(1, 1);
 }
 
 fn slow_link() {
