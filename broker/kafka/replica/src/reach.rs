@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use strandline_metadata::NO_BROKER;
-use strandline_transport::{Lane, LinkError, Rpc, Service};
+use strandline_supervisor::spawn_owned;
+use strandline_transport::{Lane, LinkError, NodeId, Rpc, Service};
 
 use super::records::{ReachAnswer, ReachRequest};
 use super::replication::Replication;
@@ -63,10 +64,27 @@ impl Replication {
         };
         let probes = asked.brokers.iter().copied().map(async |id| {
             let control = async { !asked.both_ports || answers(id, Lane::Control).await };
-            (tokio::join!(control, answers(id, Lane::Bulk)) == (true, true)).then_some(id)
+            let results = tokio::join!(control, answers(id, Lane::Bulk), self.connects_fully(id));
+            (results == (true, true, true)).then_some(id)
         });
         let reached = join_all(probes).await.into_iter().flatten().collect();
         ReachAnswer { reached, is_stopping: self.is_stopping() }
+    }
+
+    /// Opens the further connections over which this broker would follow `broker`. A firewall or a
+    /// wrong address can stop new connections while the first one keeps working.
+    async fn connects_fully(&self, broker: i32) -> bool {
+        let node = NodeId::from(broker.unsigned_abs());
+        let opened = (1..self.connections()).map(|connection| {
+            let (link, runtime) = (Arc::clone(self.link()), self.link().bulk_runtime(connection));
+            // A connection stays on the thread that opens it.
+            let _there = runtime.enter();
+            spawn_owned(async move {
+                let opening = link.open_bulk(node, connection, Service::Reach);
+                matches!(tokio::time::timeout(PROBE_TIMEOUT, opening).await, Ok(Ok(_)))
+            })
+        });
+        join_all(opened).await.iter().all(|opened| matches!(opened, Ok(true)))
     }
 
     /// The brokers that `broker` reaches now, `None` if it does not answer.

@@ -249,6 +249,10 @@ impl Replication {
         }
     }
 
+    pub(super) fn connections(&self) -> u8 {
+        self.connections
+    }
+
     /// The connection over which this broker would follow a partition.
     pub fn connection(&self, tp: TopicPartition) -> u8 {
         connection_of(tp, self.connections)

@@ -24,9 +24,9 @@ use strandline_seeds::{first_seed, seed_count};
 use self::plan::Plan;
 use self::progress::{SETTLED_TIMEOUT, write_timeout};
 use self::scenarios::{
-    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, LATE_DRILL, OUTGROWN_MOVE, RECENT_COPY,
-    RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER, VOTER_CHANGE,
-    WRONG_CLOCKS,
+    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, LATE_DRILL, NO_NEW_LINKS, OUTGROWN_MOVE,
+    RECENT_COPY, RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER,
+    VOTER_CHANGE, WRONG_CLOCKS,
 };
 use self::truth::NOTICE_TIMEOUT;
 use self::whole_nodes::WholeNodes;
@@ -56,6 +56,7 @@ pub(crate) const HISTORIES: &[History] = &[
     IDLE_HUNG_DISK,
     SECOND_STOP,
     SHUT_OUT,
+    NO_NEW_LINKS,
     RESTORED_MOVE,
     LATE_DRILL,
     INVARIANT,

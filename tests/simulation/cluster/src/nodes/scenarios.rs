@@ -30,6 +30,7 @@ pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_lin
 pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
 pub(super) const SHUT_OUT: History = History { name: "shut-out", run: shut_out };
+pub(super) const NO_NEW_LINKS: History = History { name: "no-new-links", run: no_new_links };
 pub(super) const RESTORED_MOVE: History = History { name: "restored-move", run: restored_move };
 pub(super) const LATE_DRILL: History = History { name: "late-drill", run: late_drill };
 pub(super) const INVARIANT: History = History { name: "invariant", run: invariant };
@@ -302,6 +303,32 @@ fn shut_out() {
 #[test]
 fn a_controller_that_cannot_connect_to_a_needed_broker_makes_way() {
     SHUT_OUT.check(1, 1);
+}
+
+/// The partitions of the stopped broker hash to connections that replication has not used yet.
+fn no_new_links() {
+    let mut plan = steady_plan();
+    plan.settings.push(("cluster.replication.connections", "16".to_owned()));
+    let mut cluster = found(Settings::new(3, 3), plan);
+    let stopped = leading_follower(&mut cluster);
+    cluster.run_for(seconds(10));
+    let [a, b] = [stopped % 3 + 1, (stopped + 1) % 3 + 1];
+    cluster.inject(Fault::WrongAddress(a, b), UNTIL_HEALED);
+    cluster.inject(Fault::WrongAddress(b, a), UNTIL_HEALED);
+    if cluster.can_stop(a, stopped) != Some(true) {
+        fail("the stop is refused although all connections are open");
+    }
+    cluster.inject(Fault::Stop(stopped), UNTIL_HEALED);
+    let since = now() + seconds(3);
+    cluster.expect("writes continue", seconds(20), |cluster| {
+        cluster.product.clients.ledger.lock().partitions.values().all(|it| it.last_write > since)
+    });
+    cluster.finish();
+}
+
+#[test]
+fn an_allowed_stop_needs_no_connection_that_was_not_probed() {
+    NO_NEW_LINKS.check(1, 1);
 }
 
 fn restored_move() {
