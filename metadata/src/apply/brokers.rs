@@ -66,8 +66,7 @@ impl Image {
         let broker_id = command.broker_id;
         self.topology.brokers.insert(broker_id, Arc::new(registration));
         self.topology_changed = true;
-        let was_fenced = registered.as_ref().is_some_and(|broker| broker.is_fenced);
-        if repeated && !was_fenced {
+        if repeated && registered.as_ref().is_none_or(|broker| !broker.is_fenced) {
             return Ok(Reply::Done);
         }
         if !repeated {
@@ -75,9 +74,8 @@ impl Image {
         }
         let is_replaced = registered.is_some_and(|it| is_other(it.journal_id, command.journal_id));
         let can_recover = self.topology.supports_recovery() && self.topology.brokers.len() > 1;
-        let hands_over = !repeated && self.topology.level >= level::RESTART_HANDOVER;
-        let restarted = hands_over.then_some(broker_id);
-        let avoided = Avoided { restarted, ..Avoided::of_topology(&self.topology) };
+        let restarted = (!repeated).then_some(broker_id);
+        let avoided = Avoided::new(&self.topology, restarted);
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             if is_replaced || is_older {
                 controller::lose_records(partition, broker_id, can_recover);
@@ -90,7 +88,7 @@ impl Image {
                 controller::elect_avoiding(brokers, partition, unclean, avoided);
             }
         });
-        self.assign_shards((!repeated).then_some(broker_id));
+        self.assign_shards(restarted);
         Ok(if is_older { Reply::OlderData } else { Reply::Done })
     }
 
@@ -131,7 +129,7 @@ impl Image {
     /// Follows a change of the broker that is set aside. It keeps what no other in-sync replica can lead.
     pub(super) fn relieve_slow_broker(&mut self) {
         if let Some(slow) = self.topology.slow_broker() {
-            let avoided = Avoided::of_topology(&self.topology);
+            let avoided = Avoided::new(&self.topology, None);
             self.change_partitions(slow.id, |brokers, partition, _| {
                 let can_lead =
                     |id: &i32| *id != slow.id && brokers.get(id).is_some_and(|it| !it.is_fenced);
@@ -155,7 +153,7 @@ impl Image {
         }
         Arc::make_mut(broker).is_fenced = true;
         self.topology_changed = true;
-        let avoided = Avoided::of_topology(&self.topology);
+        let avoided = Avoided::new(&self.topology, None);
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             controller::leave_isr(partition, broker_id);
             if partition.leader == broker_id {

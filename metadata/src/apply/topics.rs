@@ -112,7 +112,7 @@ impl Image {
                 isr: self.live_replicas(&replicas),
                 ..PartitionRegistration::new(replicas)
             };
-            let avoided = controller::Avoided::of_topology(&self.topology);
+            let avoided = controller::Avoided::new(&self.topology, None);
             controller::elect_avoiding(&self.topology.brokers, &mut partition, false, avoided);
             partition.partition_epoch = 0;
             partitions.push(partition);

@@ -9,6 +9,7 @@ use crate::image::{
     BrokerRegistration, Brokers, COORDINATOR_SHARDS, NO_BROKER, PartitionRegistration, ShardOwner,
     Topology, live_broker,
 };
+use crate::level;
 
 /// Whether the leader of a partition is alive.
 pub(crate) fn has_leader(brokers: &Brokers, partition: &PartitionRegistration) -> bool {
@@ -41,15 +42,18 @@ pub(crate) fn elect(brokers: &Brokers, partition: &mut PartitionRegistration, un
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Avoided {
     /// It is set aside.
-    pub(crate) slow: Option<i32>,
+    slow: Option<i32>,
     /// It is registering a new process. That is worse than slow: it may have started from a copy of
     /// its disk that is too recent to be recognised, and the others would truncate what it lacks.
-    pub(crate) restarted: Option<i32>,
+    restarted: Option<i32>,
 }
 
 impl Avoided {
-    pub(crate) fn of_topology(topology: &Topology) -> Self {
-        Self { slow: topology.slow_broker().map(|slow| slow.id), restarted: None }
+    pub(crate) fn new(topology: &Topology, restarted: Option<i32>) -> Self {
+        Self {
+            slow: topology.slow_broker().map(|slow| slow.id),
+            restarted: restarted.filter(|_| topology.level >= level::RESTART_HANDOVER),
+        }
     }
 }
 
