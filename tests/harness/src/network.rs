@@ -44,7 +44,8 @@ pub struct Network {
 
 impl Network {
     /// The network between the brokers of `cluster`, without a cut. Like a firewall without state, it passes
-    /// replication only between listening ports, by which the cuts tell the brokers apart.
+    /// replication only between listening ports, by which the cuts tell the brokers apart. Further
+    /// connections that are already open hang for 20 s, so restart brokers that have several afterwards.
     ///
     /// # Errors
     /// When the packet filter cannot be installed or refuses the rules.

@@ -61,7 +61,8 @@ struct Trial {
 }
 
 pub(super) fn run(run: &mut Run) -> Result<()> {
-    let cluster = Cluster::start(&run.dir().join("deliveries"), &[("balancer.enable", "false")])?;
+    let settings = [("balancer.enable", "false"), ("cluster.replication.connections", "1")];
+    let cluster = Cluster::start(&run.dir().join("deliveries"), &settings)?;
     Wire::connect(cluster.bootstrap())?.create_topic_at(WARM_UP, &NODES.map(|id| [id]), &[])?;
     let programs = CLIENTS.iter().map(|client| client.producers(cluster.bootstrap()));
     let programs = programs.collect::<Result<_>>()?;

@@ -72,11 +72,11 @@ impl Stage {
             settings.extend(carriers::SETTINGS);
         }
         let mut cluster = Cluster::start(&data, &settings)?;
+        let network = Network::of(&cluster)?;
         // Between zones, even small amounts of records are compressed.
         cluster.spread_over_zones()?;
         // Brokers need not agree: this one uses a single connection once it is restarted.
         cluster.set(NODES[2], "cluster.replication.connections", "1")?;
-        let network = Network::of(&cluster)?;
         let mut wire = Wire::connect(cluster.bootstrap())?;
         let configs = [
             ("retention.ms", "-1"),

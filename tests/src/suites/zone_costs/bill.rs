@@ -80,6 +80,8 @@ impl Monthly {
 pub(super) fn check(dir: &Path, connections: &str) -> Result<()> {
     let mut site = Site::start_as_in_a_cloud(dir, connections)?;
     let network = Network::of(&site.cluster)?;
+    // The restarts end the connections that are older than the firewall.
+    site.cluster.spread_over_zones()?;
     network.count()?;
     let mut wire = Wire::connect(&site.cluster.address(NODES[0])?)?;
     wire.create_topic_at(TOPIC, &[NODES; PARTITIONS as usize], &[])?;
