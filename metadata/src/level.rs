@@ -109,8 +109,6 @@ pub const SLOW_DISKS: i32 = 9;
 pub const KEY_ORDER: i32 = 9;
 /// Raft's terms have 32 random bits, and snapshots name the first entries of the latest ones.
 pub const UNIQUE_TERMS: i32 = 9;
-/// A leader that restarts before it is fenced passes its partitions to other in-sync replicas.
-pub const RESTART_HANDOVER: i32 = 9;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::Image;
-use crate::controller::{self, Avoided};
+use crate::controller;
 use crate::image::{
     BrokerRegistration, Brokers, Listener, PartitionRegistration, Progress, RetiredBroker, Topology,
 };
@@ -66,7 +66,8 @@ impl Image {
         let broker_id = command.broker_id;
         self.topology.brokers.insert(broker_id, Arc::new(registration));
         self.topology_changed = true;
-        if repeated && registered.as_ref().is_none_or(|broker| !broker.is_fenced) {
+        let was_fenced = registered.as_ref().is_some_and(|broker| broker.is_fenced);
+        if repeated && !was_fenced {
             return Ok(Reply::Done);
         }
         if !repeated {
@@ -74,8 +75,7 @@ impl Image {
         }
         let is_replaced = registered.is_some_and(|it| is_other(it.journal_id, command.journal_id));
         let can_recover = self.topology.supports_recovery() && self.topology.brokers.len() > 1;
-        let restarted = (!repeated).then_some(broker_id);
-        let avoided = Avoided::new(&self.topology, restarted);
+        let slow = self.topology.slow_broker();
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             if is_replaced || is_older {
                 controller::lose_records(partition, broker_id, can_recover);
@@ -85,10 +85,10 @@ impl Image {
             // No process appends under an epoch that was granted to another.
             let leads = partition.leader == broker_id && !repeated;
             if leads || !controller::has_leader(brokers, partition) {
-                controller::elect_avoiding(brokers, partition, unclean, avoided);
+                controller::elect_fast(brokers, partition, unclean, slow);
             }
         });
-        self.assign_shards(restarted);
+        self.assign_shards((!repeated).then_some(broker_id));
         Ok(if is_older { Reply::OlderData } else { Reply::Done })
     }
 
@@ -129,12 +129,11 @@ impl Image {
     /// Follows a change of the broker that is set aside. It keeps what no other in-sync replica can lead.
     pub(super) fn relieve_slow_broker(&mut self) {
         if let Some(slow) = self.topology.slow_broker() {
-            let avoided = Avoided::new(&self.topology, None);
             self.change_partitions(slow.id, |brokers, partition, _| {
                 let can_lead =
                     |id: &i32| *id != slow.id && brokers.get(id).is_some_and(|it| !it.is_fenced);
                 if partition.leader == slow.id && partition.isr.iter().any(can_lead) {
-                    controller::elect_avoiding(brokers, partition, false, avoided);
+                    controller::elect_fast(brokers, partition, false, Some(slow));
                 }
             });
         }
@@ -153,11 +152,11 @@ impl Image {
         }
         Arc::make_mut(broker).is_fenced = true;
         self.topology_changed = true;
-        let avoided = Avoided::new(&self.topology, None);
+        let slow = self.topology.slow_broker();
         self.change_partitions(broker_id, |brokers, partition, unclean| {
             controller::leave_isr(partition, broker_id);
             if partition.leader == broker_id {
-                controller::elect_avoiding(brokers, partition, unclean, avoided);
+                controller::elect_fast(brokers, partition, unclean, slow);
             }
         });
         self.assign_shards(None);

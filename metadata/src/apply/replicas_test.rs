@@ -24,13 +24,6 @@ fn cluster() -> SimulatedMetadata {
     cluster_of(SimulatedMetadata::default())
 }
 
-fn cluster_at(level: i32) -> SimulatedMetadata {
-    let mut metadata = SimulatedMetadata::default();
-    let init = InitCluster { cluster_id: Uuid([9; 16]), level };
-    metadata.apply(1, incarnation(1), init.into()).unwrap();
-    cluster_of(metadata)
-}
-
 fn cluster_of(mut metadata: SimulatedMetadata) -> SimulatedMetadata {
     for broker_id in BROKERS {
         let incarnation = incarnation(broker_id);
@@ -96,7 +89,7 @@ fn restart(
         broker_id: 1,
         incarnation: Uuid([former_incarnation.0[0] + 10; 16]),
         former_incarnation,
-        level_max: crate::level::MAX,
+        level_max: 1,
         journal_sequence,
         continues,
         ..Default::default()
@@ -125,20 +118,6 @@ fn older_data_are_not_in_sync() {
 }
 
 #[test]
-fn a_restarted_leader_leads_again_only_if_no_other_replica_is_in_sync() {
-    let level = crate::level::RESTART_HANDOVER;
-    for (level, isr, leader) in
-        [(level, &[1, 2, 3][..], 2), (level, &[1, 3], 3), (level, &[1], 1), (level - 1, &[1, 2], 1)]
-    {
-        let mut metadata = cluster_at(level);
-        alter(&mut metadata, 1, isr, 0).unwrap();
-        assert_eq!(restart(&mut metadata, 0, true), (Ok(Reply::Done), isr.to_vec()));
-        let elected = partition(&metadata);
-        assert_eq!((elected.leader, elected.leader_epoch), (leader, 1), "level {level}, {isr:?}");
-    }
-}
-
-#[test]
 fn a_follower_with_acknowledged_records_replaces_a_leader_without() {
     let dispute = |metadata: &mut SimulatedMetadata, by, leader_epoch| {
         let command = DisputeLeader { topic_id: TOPIC, partition: 0, leader_epoch };
@@ -164,7 +143,10 @@ fn a_follower_with_acknowledged_records_replaces_a_leader_without() {
 
 #[test]
 fn below_level_5_a_setting_elects_a_replica_that_lacks_records_at_once() {
-    let mut metadata = cluster_at(crate::level::ELIGIBLE_LEADERS - 1);
+    let mut metadata = SimulatedMetadata::default();
+    let init = InitCluster { cluster_id: Uuid([9; 16]), level: crate::level::ELIGIBLE_LEADERS - 1 };
+    metadata.apply(1, incarnation(1), init.into()).unwrap();
+    let mut metadata = cluster_of(metadata);
     alter(&mut metadata, 1, &[1], 0).unwrap();
     let fence = FenceBroker { broker_id: 1, incarnation: incarnation(1), lost: Vec::new() };
     metadata.apply(2, incarnation(2), fence.into()).unwrap();

@@ -112,8 +112,8 @@ impl Image {
                 isr: self.live_replicas(&replicas),
                 ..PartitionRegistration::new(replicas)
             };
-            let avoided = controller::Avoided::new(&self.topology, None);
-            controller::elect_avoiding(&self.topology.brokers, &mut partition, false, avoided);
+            let slow = self.topology.slow_broker();
+            controller::elect_fast(&self.topology.brokers, &mut partition, false, slow);
             partition.partition_epoch = 0;
             partitions.push(partition);
         }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use strandline_protocol::codec::Uuid;
 
+use crate::SlowBroker;
 use crate::image::{
     BrokerRegistration, Brokers, COORDINATOR_SHARDS, NO_BROKER, PartitionRegistration, ShardOwner,
     Topology, live_broker,
 };
-use crate::level;
 
 /// Whether the leader of a partition is alive.
 pub(crate) fn has_leader(brokers: &Brokers, partition: &PartitionRegistration) -> bool {
@@ -38,35 +38,15 @@ pub(crate) fn elect(brokers: &Brokers, partition: &mut PartitionRegistration, un
     }
 }
 
-/// The brokers that lead only if no better in-sync replica is alive.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Avoided {
-    /// It is set aside.
-    slow: Option<i32>,
-    /// It is registering a new process. That is worse than slow: it may have started from a copy of
-    /// its disk that is too recent to be recognised, and the others would truncate what it lacks.
-    restarted: Option<i32>,
-}
-
-impl Avoided {
-    pub(crate) fn new(topology: &Topology, restarted: Option<i32>) -> Self {
-        Self {
-            slow: topology.slow_broker().map(|slow| slow.id),
-            restarted: restarted.filter(|_| topology.level >= level::RESTART_HANDOVER),
-        }
-    }
-}
-
-/// As [`elect`], but prefers the in-sync replicas that are not `avoided`.
-pub(crate) fn elect_avoiding(
+/// As [`elect`], but the broker that is set aside leads only if no other in-sync replica is alive.
+pub(crate) fn elect_fast(
     brokers: &Brokers,
     partition: &mut PartitionRegistration,
     unclean: bool,
-    avoided: Avoided,
+    slow: Option<SlowBroker>,
 ) {
-    let in_sync = partition.replicas.iter().filter(|id| partition.isr.contains(id));
-    let rank = |id| (avoided.restarted == Some(id), avoided.slow == Some(id));
-    match in_sync.filter_map(|id| live_broker(brokers, *id)).min_by_key(|it| rank(it.broker_id)) {
+    let is_fast = |id: &&i32| slow.is_none_or(|slow| slow.id != **id) && partition.isr.contains(id);
+    match partition.replicas.iter().filter(is_fast).find_map(|id| live_broker(brokers, *id)) {
         Some(leader) => appoint(partition, Some(leader)),
         None => elect(brokers, partition, unclean),
     }

@@ -29,8 +29,8 @@ pub use following::{follow, restore_access};
 pub(crate) use leader_zones::LEADER_ZONES;
 pub use leader_zones::LeaderZones;
 pub(crate) use leadership::{
-    Avoided, appoint, appoint_unclean, assign_shards, depose, disqualify, elect, elect_avoiding,
-    has_leader, leave_isr, lose_records, set_isr, set_min_isr, suspect_records,
+    appoint, appoint_unclean, assign_shards, depose, disqualify, elect, elect_fast, has_leader,
+    leave_isr, lose_records, set_isr, set_min_isr, suspect_records,
 };
 pub(crate) use liveness::{Liveness, Suspicion};
 pub use placement::{

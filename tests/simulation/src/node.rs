@@ -108,7 +108,7 @@ impl Node {
         self.is_alive = false;
         let durable = self.log.durable_end();
         self.log.truncate(durable);
-        (self.replica, self.truncation) = (Replica::default(), None);
+        (self.replica, self.truncation) = (Replica::restarted(0), None);
         self.is_asking = false;
         self.sessions.clear();
     }
@@ -157,7 +157,7 @@ impl Node {
     pub(crate) fn successor(&self, any: bool) -> Option<(i32, i32)> {
         let leader = self.replica.leader()?;
         let others = (1..=3).filter(|id| any && *id != self.id);
-        let mut candidates = leader.successor().into_iter().chain(others);
+        let mut candidates = self.replica.successor().into_iter().chain(others);
         let successor = candidates.find(|id| self.replica.is_ready_for(*id, self.log.end()))?;
         Some((leader.leader_epoch(), successor))
     }

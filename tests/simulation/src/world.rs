@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
+use rand::seq::SliceRandom as _;
 use rand::{RngExt, SeedableRng};
 use strandline_metadata::records::*;
 use strandline_metadata::simulated::SimulatedMetadata;
@@ -458,7 +459,8 @@ impl World {
 
     fn write(&mut self, node: usize) -> Result<(), String> {
         let node = &mut self.nodes[node];
-        let Some(leader) = node.replica.leader() else {
+        let Some(leader) = node.replica.leader().filter(|_| !node.replica.awaits_comparison())
+        else {
             return Ok(());
         };
         let epoch = leader.leader_epoch();
@@ -658,6 +660,38 @@ impl World {
             self.check()?;
         }
         Ok(())
+    }
+
+    /// A broker returns from a snapshot that is too recent for the metadata to recognise. Others may
+    /// crash with it, as long as one of them stays in the ISR.
+    ///
+    /// # Errors
+    /// If the partition does not recover, or an invariant does not hold any more.
+    pub fn lose_last_writes(&mut self) -> Result<(), String> {
+        let isr = self.registration().ok_or("no partition")?.isr;
+        let mut in_sync: Vec<usize> = isr.iter().copied().map(index).collect();
+        in_sync.shuffle(&mut self.random);
+        let [older, witness, ..] = in_sync[..] else { return Ok(()) };
+        self.nodes[older].back_up();
+        for _ in 0..self.random.random_range(1..5) {
+            (0..NODES).try_for_each(|node| self.write(node))?;
+            self.go_on()?;
+        }
+        for node in 0..NODES {
+            if node == older || self.random.random_bool(0.5) {
+                self.crash(node);
+                if node != older && node != witness && self.random.random_bool(0.5) {
+                    self.fence(node);
+                }
+            }
+        }
+        self.nodes[older].log = self.nodes[older].backup.take().expect("it was just taken").log;
+        self.start(older);
+        self.nodes[older].is_restored = true;
+        (0..self.random.random_range(0..10)).try_for_each(|_| self.go_on())?;
+        self.heal()?;
+        self.nodes[older].is_restored = false;
+        self.check()
     }
 
     /// One broker dies for good and another one restarts, while nothing is written: all live replicas must get in sync.

@@ -18,6 +18,7 @@ fn run_in(world: &mut World) -> Result<(), String> {
         world.step().map_err(|error| format!("step {step}: {error}"))?;
     }
     world.heal()?;
+    world.lose_last_writes()?;
     world.lose_one()?;
     world.lose_last()
 }

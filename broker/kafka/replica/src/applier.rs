@@ -20,7 +20,7 @@ use super::follower::Follower;
 use super::leader::Leadership;
 use super::partition::Partition;
 use super::partitions::Partitions;
-use super::replica::AssignedRole;
+use super::replica::{AssignedRole, Replica};
 use super::replication::Replication;
 use super::topic::{TopicHandle, log_options};
 use super::visits::Visit;
@@ -357,7 +357,13 @@ impl Applier {
     ) -> Result<Arc<Partition>, LogError> {
         let log = self.journal.create_log(tp, self.options(config))?;
         let wakers = self.partitions.wakers().clone();
-        let partition = Partition::new(Arc::clone(handle), log, wakers);
+        // Later logs are new. The check needs a leader that can hand over, which level 1 lacks.
+        let is_checked = self.last.index == 0
+            && self.replication.is_some()
+            && self.metadata.topology().supports_reassignment();
+        let start = log.log_start_offset();
+        let replica = if is_checked { Replica::restarted(start) } else { Replica::new(start) };
+        let partition = Partition::new(Arc::clone(handle), log, replica, wakers);
         self.partitions.insert(Arc::clone(&partition));
         Ok(partition)
     }
@@ -415,7 +421,7 @@ impl Applier {
         config: &TopicConfig,
     ) -> Result<(), LogError> {
         let tp = partition.topic_partition();
-        if partition.leader_epoch() != Some(registration.leader_epoch) {
+        if partition.elected_epoch() != Some(registration.leader_epoch) {
             let state = self.metadata.tables().partition_state(&tp);
             let known = state.log_start_offset.max(state.tiered_end_offset);
             let log = partition.log();
@@ -427,10 +433,11 @@ impl Applier {
                 if !allows_loss(registration, config, log.latest_leader_epoch()) {
                     tracing::error!(partition = %tp, topic = &*partition.topic().name, end, known,
                         "the log ends below offsets that were deleted or uploaded: the journal was lost or \
-                         replaced by an older copy. The partition is not served. Restore the journal; if \
-                         there is no other replica, unclean.leader.election.enable lets the topic continue \
-                         without the lost records");
+                         replaced by an older copy. This broker does not serve the partition. If no other \
+                         replica is in sync, restore the journal; if there is no other replica, \
+                         unclean.leader.election.enable lets the topic continue without the lost records");
                     partition.refuse_leadership();
+                    self.replication.iter().for_each(|it| it.abdicate(tp, registration));
                     return Ok(());
                 }
                 if !is_new {

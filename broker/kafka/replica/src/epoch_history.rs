@@ -43,6 +43,15 @@ impl EpochHistory {
         })
     }
 
+    /// Whether this copy ends in a later epoch than the other, or later in the same one. No two copies
+    /// are ahead of each other.
+    pub fn is_ahead_of(&self, other: &Self) -> bool {
+        match (self.epochs.last(), other.epochs.last()) {
+            (Some((own, _)), Some((others, _))) if own != others => own > others,
+            _ => self.end > other.end,
+        }
+    }
+
     /// Where a follower continues whose leader has this log, of which the store has everything below `tiered_end`.
     pub fn resumption(&self, follower: &Self, tiered_end: i64) -> Resumption {
         let begin = self.start.max(tiered_end).min(self.end);
@@ -76,6 +85,22 @@ mod tests {
         assert_eq!(after(&[(1, 0), (5, 7)], 9), Resumption::TruncateTo(7));
         assert_eq!(after(&[(2, 0)], 9), Resumption::RestartAt(0), "nothing in common");
         assert_eq!(after(&[], 0), Resumption::TruncateTo(0));
+    }
+
+    #[test]
+    fn the_later_epoch_is_ahead_and_then_the_longer_log() {
+        let ascending = [
+            history(&[], 5, 5),
+            history(&[(1, 0)], 0, 9),
+            history(&[(1, 0)], 0, 40),
+            history(&[(1, 0), (2, 10)], 0, 11),
+        ];
+        for (a, first) in ascending.iter().enumerate() {
+            for (b, second) in ascending.iter().enumerate() {
+                assert_eq!(first.is_ahead_of(second), a > b, "{first:?} {second:?}");
+            }
+        }
+        assert!(!ascending[1].is_ahead_of(&history(&[], 9, 9)), "the store has those records");
     }
 
     #[test]

@@ -640,6 +640,10 @@ impl Leader {
         self.committed.contains(&replica)
     }
 
+    pub fn is_eligible(&self, replica: i32) -> bool {
+        self.eligible.contains(&replica)
+    }
+
     /// The replica that this broker is to transfer the leadership to.
     pub fn successor(&self) -> Option<i32> {
         self.successor

@@ -13,7 +13,7 @@
 //! `leadership_transfer` changes leaders without an error for clients, `throttle` limits replicas that catch up, and the
 //! [`Balancer`] moves replicas.
 //!
-//! **Invariants.** I2, I5, I6, I7, I8, I9, I21; see `leader`, `follower` and `applier`.
+//! **Invariants.** I2, I5, I6, I7, I8, I9, I21; see `leader`, `follower`, `restart_check` and `applier`.
 
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 #![cfg_attr(
@@ -61,6 +61,7 @@ mod read_only;
 mod records;
 pub mod replica;
 mod replication;
+mod restart_check;
 pub mod rules;
 mod session_starts;
 mod slow_disk;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use strandline_metadata::PartitionRegistration;
 
+use crate::replica::Replica;
 use crate::{Leadership, Partition, Partitions};
 
 impl Partition {
@@ -36,7 +37,8 @@ impl Partitions {
     /// Replaces a partition whose log was reset: a high watermark never goes back.
     pub fn renew(&self, former: &Partition) -> Arc<Partition> {
         let (topic, log) = (Arc::clone(former.topic()), Arc::clone(former.log()));
-        let partition = Partition::new(topic, log, self.wakers().clone());
+        let replica = Replica::new(log.log_start_offset());
+        let partition = Partition::new(topic, log, replica, self.wakers().clone());
         self.insert(Arc::clone(&partition));
         partition
     }

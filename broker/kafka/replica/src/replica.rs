@@ -12,6 +12,7 @@ use strandline_protocol::invariant::{self, Violation};
 use super::epoch_history::{EpochHistory, Resumption};
 use super::follower::{Follower, LogState, WouldLoseRecords};
 use super::leader::{Event, IsrProposal, Leader, Leadership, SessionId};
+use super::restart_check::RestartCheck;
 use super::rules::{Rule, keeps};
 
 #[derive(Debug, Default)]
@@ -86,12 +87,31 @@ pub struct Replica {
     is_truncating: bool,
     /// This broker is to lead after the truncation.
     is_elected: bool,
+    restart_check: RestartCheck,
 }
 
 impl Replica {
     /// One that has neither role. What is below `high_watermark` is committed.
     pub fn new(high_watermark: i64) -> Self {
         Self { high_watermark, ..Self::default() }
+    }
+
+    /// The same for a log that a former process has written: it may be an older copy.
+    pub fn restarted(high_watermark: i64) -> Self {
+        let is_checked = keeps(Rule::CompareAfterRestart);
+        let restart_check = if is_checked { RestartCheck::Pending } else { RestartCheck::Passed };
+        Self { restart_check, ..Self::new(high_watermark) }
+    }
+
+    /// Whether this broker is the leader, but must not serve clients before its log is compared with
+    /// that of an in-sync follower.
+    pub fn awaits_comparison(&self) -> bool {
+        self.leader().is_some() && !self.restart_check.allows_leading()
+    }
+
+    /// Whether this broker has led since its start without that comparison.
+    pub fn has_skipped_comparison(&self) -> bool {
+        self.restart_check == RestartCheck::Skipped
     }
 
     /// One past the last offset that clients see.
@@ -135,13 +155,16 @@ impl Replica {
             && (leader.leader_epoch() == leadership.leader_epoch || !keeps(Rule::ResetLeaderState))
         {
             leader.handle(Event::Registered(leadership));
+            self.restart_check.register(leader, false);
             self.advance();
             return false;
         }
         debug_assert!(!self.is_truncating, "I2: an epoch begins while its log is truncated");
         let ends = (log.end, log.durable_end);
         let committed = if keeps(Rule::ToldCommitted) { self.high_watermark } else { log.end };
-        self.role = Role::Leader(Box::new(Leader::new(leadership, ends, committed, now)));
+        let leader = Leader::new(leadership, ends, committed, now);
+        self.restart_check.register(&leader, true);
+        self.role = Role::Leader(Box::new(leader));
         self.advance();
         true
     }
@@ -200,7 +223,8 @@ impl Replica {
     }
 
     /// Accepts the session of a follower whose process is `registered` and whose log is `follower`. Returns where it continues,
-    /// `None` if this broker does not lead in that epoch, or the follower has no replica.
+    /// `None` if this broker does not lead in that epoch, still [awaits a comparison](Self::awaits_comparison), or the
+    /// follower has no replica.
     pub fn accept_session(
         &mut self,
         (replica, session): (i32, SessionId),
@@ -213,16 +237,30 @@ impl Replica {
         };
         let is_registered = registered == Some(session.incarnation);
         let is_current = leader.leader_epoch() == leader_epoch;
-        if !is_registered || !is_current || !leader.accept_session(replica, session) {
+        if !is_registered || !is_current {
             return None;
         }
-        Some(own.resumption(follower, tiered_end))
+        if leader.is_in_isr(replica) {
+            self.restart_check.compare(own, replica, follower);
+        }
+        let is_accepted =
+            self.restart_check.allows_leading() && leader.accept_session(replica, session);
+        is_accepted.then(|| own.resumption(follower, tiered_end))
+    }
+
+    /// The replica that this broker is to transfer the leadership to.
+    pub fn successor(&self) -> Option<i32> {
+        let leader = self.leader()?;
+        self.restart_check.successor().or_else(|| leader.successor())
     }
 
     /// Whether a replica can lead without an error for clients: it has all records of a log that ends at `end`, and producers
     /// have all acknowledgements that they can get.
     pub fn is_ready_for(&self, successor: i32, end: i64) -> bool {
         self.leader().is_some_and(|leader| {
+            if self.restart_check.successor() == Some(successor) {
+                return true;
+            }
             let can_commit = leader.has_min_isr();
             let acknowledged =
                 if can_commit { leader.high_watermark() } else { leader.local_durable() };
@@ -233,6 +271,8 @@ impl Replica {
     /// The in-sync replicas to propose; see [`Leader::propose`].
     pub fn propose(&mut self, is_alive: impl Fn(i32, Option<Uuid>) -> bool) -> Option<IsrProposal> {
         match &mut self.role {
+            // The successor gets no session, so a proposal would sooner or later remove it.
+            Role::Leader(_) if self.restart_check.successor().is_some() => None,
             Role::Leader(leader) => {
                 let proposal = leader.propose(is_alive);
                 self.advance();
@@ -341,6 +381,9 @@ impl Replica {
         log: LogEnds,
     ) -> Option<Acknowledgement> {
         debug_assert!(!self.is_truncating, "I7: records arrive during a truncation");
+        if log.end >= leader_high_watermark {
+            self.restart_check = RestartCheck::Passed;
+        }
         let shown = if keeps(Rule::ShownIsThere) { log.end } else { i64::MAX };
         self.high_watermark = leader_high_watermark.min(shown).max(self.high_watermark);
         debug_assert!(self.high_watermark <= log.end, "I18: {log:?} lacks visible records");

@@ -389,12 +389,13 @@ impl Replication {
         });
     }
 
-    /// Gives the leadership of a stopped partition to an in-sync replica, if there is one.
+    /// Gives a leadership that this broker cannot serve to the next in-sync replica, if there is one.
     pub(super) fn abdicate(&self, tp: TopicPartition, registration: &PartitionRegistration) {
         let (metadata, leader_epoch) = (self.metadata.clone(), registration.leader_epoch);
         let TopicPartition { topic_id, partition } = tp;
-        let mut others = registration.isr.iter().copied().filter(|id| *id != self.node_id);
-        let Some(successor) = others.next() else { return };
+        // In a circle, so that two replicas that both refuse do not keep a third one out.
+        let others = registration.isr.iter().copied().filter(|id| *id != self.node_id);
+        let Some(successor) = others.min_by_key(|id| (*id < self.node_id, *id)) else { return };
         self.spawn("abdication", async move {
             let command = HandOver { topic_id, partition, leader_epoch, successor };
             // After a refusal the partition has changed, and the applier decides again.

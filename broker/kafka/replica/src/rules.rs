@@ -51,11 +51,13 @@ pub enum Rule {
     RegisteredMinimum,
     /// Below the minimum, the high watermark waits for each eligible replica.
     EachEligible,
+    /// A restarted replica leads only after a comparison with another in-sync one.
+    CompareAfterRestart,
 }
 
 impl Rule {
     /// Every rule, for tests that break one after the other.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::AcknowledgeDurable,
         Self::RecordsInSession,
         Self::ShownIsThere,
@@ -80,6 +82,7 @@ impl Rule {
         Self::DeleteReplaced,
         Self::RegisteredMinimum,
         Self::EachEligible,
+        Self::CompareAfterRestart,
     ];
 }
 

@@ -176,7 +176,7 @@ impl FollowerStream {
         let partitions = self.replication.partitions();
         let leads = |followed: &FollowedPartition| {
             let tp = TopicPartition { topic_id: followed.topic_id, partition: followed.partition };
-            partitions.get(&tp).and_then(|known| known.leader_epoch())
+            partitions.get(&tp).and_then(|known| known.elected_epoch())
                 >= Some(followed.leader_epoch)
         };
         loop {

@@ -31,6 +31,9 @@ impl Broker {
                     return;
                 }
                 self.partitions.applied(topology.index).await;
+                if let Some(partition) = self.partitions.get(tp) {
+                    partition.compared().await;
+                }
                 if self.takes_appends(tp) || changes.changed().await.is_err() {
                     return;
                 }

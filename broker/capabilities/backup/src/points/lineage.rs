@@ -80,7 +80,7 @@ impl LineageCheck {
     ) -> Self {
         tier.set_lineage(Lineage::Unchecked);
         let at_start = |partition: Arc<Partition>| {
-            let (epoch, end) = (partition.leader_epoch()?, partition.log().log_end_offset());
+            let (epoch, end) = (partition.elected_epoch()?, partition.log().log_end_offset());
             Some((partition, epoch, end))
         };
         let led = partitions.all().into_iter().filter_map(at_start).collect();
@@ -175,6 +175,10 @@ impl LineageCheck {
         ahead.retain(|(.., is_ahead)| *is_ahead);
         if ahead.is_empty() {
             return Ok(Some(false));
+        }
+        // If only this broker's disk is older, a follower has these records, and takes over.
+        for (partition, ..) in &ahead {
+            partition.compared().await;
         }
         // After an ordinary failover, the next leader has uploaded these records.
         if !self.metadata.try_catch_up().await {

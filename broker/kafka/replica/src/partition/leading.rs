@@ -13,6 +13,23 @@ use crate::leader::{Event, IsrProposal, Leader};
 use crate::push_compression::PushCompressor;
 
 impl Partition {
+    /// The epoch in which this broker is the leader, even if it does not serve clients yet.
+    pub fn elected_epoch(&self) -> Option<i32> {
+        self.state.lock().replica.leader().map(Leader::leader_epoch)
+    }
+
+    /// Waits until a leader that has restarted has compared its log with that of an in-sync follower,
+    /// and either serves clients or has handed over. Any other replica does not wait.
+    pub async fn compared(&self) {
+        loop {
+            let changed = self.leadership_changed.notified();
+            if self.leader_epoch().is_some() || self.elected_epoch().is_none() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
     /// Accepts the session of a follower, which is the `registered` process and whose log is `follower`. Returns where it
     /// continues; see [`Replica::accept_session`].
     pub(crate) fn accept_session(
@@ -24,11 +41,24 @@ impl Partition {
     ) -> Option<Resumption> {
         let mut state = self.state.lock();
         let replica = session.replica;
-        let logs = (&self.epoch_history(), follower, tiered_end);
+        let own = self.epoch_history();
+        let logs = (&own, follower, tiered_end);
         let begun =
             state.replica.accept_session((replica, session.id), registered, leader_epoch, logs);
-        self.request_lag_check(&mut state);
-        let resumption = begun?;
+        let Some(resumption) = begun else {
+            self.publish(state);
+            return None;
+        };
+        if state.replica.has_skipped_comparison()
+            && state.replica.leader().is_some_and(|leader| leader.is_eligible(replica))
+            && let Some(common_end) = own.common_end(follower).filter(|end| *end < follower.end)
+        {
+            tracing::warn!(topic = &*self.topic.label(), partition = %self.topic_partition,
+                follower = replica, offsets = ?(common_end..follower.end),
+                "a returning replica discards records that this broker lacked when it restarted \
+                 as the only in-sync replica. They were not acknowledged, unless this broker was \
+                 started from a disk snapshot");
+        }
         let is_in_isr = state.replica.leader().is_some_and(|l| l.is_in_isr(replica));
         session.set_catching_up(!is_in_isr);
         state.followers.retain(|known| known.upgrade().is_some_and(|f| f.replica != replica));
@@ -41,6 +71,7 @@ impl Partition {
                 session.restart_at(offset);
             }
         }
+        self.publish(state);
         Some(resumption)
     }
 

@@ -23,6 +23,7 @@ use strandline_metrics::Measure;
 use strandline_protocol::invariant::{self, Violation};
 use strandline_protocol::record_batch::original_bytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
+use tokio::sync::Notify;
 
 use self::disk_space::DiskSpace;
 pub use self::recovering::RecoveringLog;
@@ -109,8 +110,10 @@ pub struct Partition {
     topic: Arc<TopicHandle>,
     log: Arc<PartitionLog>,
     wakers: Wakers,
-    /// [`NOT_LEADING`] if this broker does not lead it. A copy of the epoch in `state`.
+    /// [`NOT_LEADING`] if this broker does not serve it as its leader. A copy of the epoch in `state`.
     leader_epoch: AtomicI32,
+    /// Notified when this broker begins to serve it as its leader, or stops leading.
+    leadership_changed: Notify,
     /// When this broker last took over from another, in milliseconds of the monotonic clock; 0 if never.
     taken_over_ms: AtomicU64,
     /// A copy of the one in `state`.
@@ -153,14 +156,15 @@ impl Partition {
     pub(super) fn new(
         topic: Arc<TopicHandle>,
         log: Arc<PartitionLog>,
+        replica: Replica,
         wakers: Wakers,
     ) -> Arc<Self> {
-        let replica = Replica::new(log.log_start_offset());
         let partition = Arc::new(Self {
             topic_partition: log.topic_partition(),
             topic,
             wakers,
             leader_epoch: AtomicI32::new(NOT_LEADING),
+            leadership_changed: Notify::new(),
             taken_over_ms: AtomicU64::new(0),
             high_watermark: AtomicI64::new(replica.high_watermark()),
             log,
@@ -201,7 +205,7 @@ impl Partition {
         self.wakers.events.add(event, &name, leader_epoch, &offsets);
     }
 
-    /// The leader epoch; `None` if this broker does not lead it.
+    /// The leader epoch; `None` if this broker does not lead it, or [not yet](Self::compared).
     pub fn leader_epoch(&self) -> Option<i32> {
         let epoch = self.leader_epoch.load(Ordering::Acquire);
         (epoch != NOT_LEADING).then_some(epoch)
@@ -493,7 +497,6 @@ impl Partition {
             self.taken_over_ms.store(ms.max(1), Ordering::Relaxed);
         }
         update_followers(&mut state);
-        self.leader_epoch.store(leadership.leader_epoch, Ordering::Release);
         self.publish(state);
         self.wake_tier();
     }
@@ -574,13 +577,13 @@ impl Partition {
     }
 
     pub(super) fn is_transferring_to(&self, successor: i32) -> bool {
-        self.with_leader(|leader| leader.successor() == Some(successor))
+        self.state.lock().replica.successor() == Some(successor)
     }
 
     /// The replica that this broker is to transfer the leadership to. The next one is announced only after `None`.
     pub(super) fn successor(&self) -> Option<i32> {
         let mut state = self.state.lock();
-        let successor = state.replica.leader().and_then(Leader::successor);
+        let successor = state.replica.successor();
         state.transfer_pending = successor.is_some();
         successor
     }
@@ -607,6 +610,7 @@ impl Partition {
 
     fn stop_leading(&self, state: &mut State) {
         self.leader_epoch.store(NOT_LEADING, Ordering::Release);
+        self.leadership_changed.notify_waiters();
         self.log.follow();
         end_role(state);
     }
@@ -633,6 +637,12 @@ impl Partition {
         let Some(leader) = state.replica.leader() else {
             return;
         };
+        if self.leader_epoch() != Some(leader.leader_epoch()) && !state.replica.awaits_comparison()
+        {
+            self.leader_epoch.store(leader.leader_epoch(), Ordering::Release);
+            self.leadership_changed.notify_waiters();
+            self.wake_tier();
+        }
         let durable = leader.local_durable();
         // A read-only replica, which takes no appends, resets its log while it leads.
         let is_safe = high_watermark <= durable.max(self.high_watermark()) || !self.takes_appends();
@@ -650,7 +660,7 @@ impl Partition {
             "I2: a follower has records that its leader has not written: {leader:?}"
         );
         let enough = leader.has_min_isr();
-        let is_to_go = leader.successor().is_some();
+        let is_to_go = state.replica.successor().is_some();
         if leader.wants_proposal() && !state.isr_changes {
             state.isr_changes = true;
             self.wakers.isr.push(self.topic_partition);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_metadata::{Metadata, level};
+use strandline_metadata::Metadata;
 use strandline_seeds::{first_seed, seed_count};
 
 use self::load::Load;
@@ -45,8 +45,7 @@ fn found(settings: Settings) -> Cluster {
 }
 
 fn random_history() {
-    let level = if one_in(3) { level::MAX - 1 } else { level::MAX };
-    let settings = Settings { level, ..Settings::draw() };
+    let settings = Settings::draw();
     let (mut cluster, schedule) = (found(settings), Schedule::draw(&[]));
     if !one_in(4) {
         cluster.await_health();

@@ -19,14 +19,15 @@ mod whole_nodes;
 use std::time::Duration;
 
 use strandline_admin_api::types::{DrainBroker, UndoDrain};
+use strandline_metadata::level;
 use strandline_seeds::{first_seed, seed_count};
 
 use self::plan::Plan;
 use self::progress::{SETTLED_TIMEOUT, write_timeout};
 use self::scenarios::{
     CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, LATE_DRILL, NO_NEW_LINKS, OUTGROWN_MOVE,
-    RECENT_COPY, RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER,
-    VOTER_CHANGE, WRONG_CLOCKS,
+    RECENT_COPY, RECENT_COPY_UNFINALIZED, RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK,
+    SLOW_LINK, STALE_LEADER, VOTER_CHANGE, WRONG_CLOCKS,
 };
 use self::truth::NOTICE_TIMEOUT;
 use self::whole_nodes::WholeNodes;
@@ -52,6 +53,7 @@ pub(crate) const HISTORIES: &[History] = &[
     OUTGROWN_MOVE,
     STALE_LEADER,
     RECENT_COPY,
+    RECENT_COPY_UNFINALIZED,
     SLOW_LINK,
     IDLE_HUNG_DISK,
     SECOND_STOP,
@@ -72,6 +74,7 @@ const HEALING_TIMEOUT: Duration = Duration::from_secs(90);
 fn found(settings: Settings, plan: Plan) -> Cluster {
     tracing::info!("{plan:?}");
     let mut cluster = Cluster::found(settings, |simulator| WholeNodes::new(simulator, plan));
+    cluster.product.clients.ordered_group.take_if(|_| settings.level < level::KEY_ORDER);
     cluster.expect("all brokers serve", HEALING_TIMEOUT, Cluster::is_healthy);
     cluster.start_clients();
     cluster.await_writes();
@@ -179,6 +182,7 @@ fn random_seeds_find_every_sabotage() {
     for sabotage in ["isr", "coordinator", "tier", "restore", "key-order"] {
         RANDOM.check_finds(sabotage, 300);
     }
+    RECENT_COPY_UNFINALIZED.check_finds("restart", 10);
     crate::metadata_group::RANDOM.check_finds("vote-filter", 2_000);
 }
 

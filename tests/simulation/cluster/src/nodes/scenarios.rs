@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use strandline_admin_api::types::{CheckStop, DrainBroker, GetHealth, HealthFinding, ListMoves};
-use strandline_metadata::Topology;
+use strandline_metadata::{Topology, level};
 use strandline_transport::NodeId;
 
 use super::plan::Plan;
@@ -14,7 +14,7 @@ use super::{Cluster, found};
 use crate::cluster::Settings;
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
-use crate::simulator::random::pick;
+use crate::simulator::random::{millis, pick};
 use crate::simulator::seeds::{History, sabotage};
 use crate::simulator::trace::{fail, has_failed};
 
@@ -25,7 +25,10 @@ pub(super) const CUT_LEADER: History = History { name: "cut-leader", run: cut_le
 pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_disk };
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
-pub(super) const RECENT_COPY: History = History { name: "recent-copy", run: recent_copy };
+pub(super) const RECENT_COPY: History =
+    History { name: "recent-copy", run: || recent_copy(level::MAX) };
+pub(super) const RECENT_COPY_UNFINALIZED: History =
+    History { name: "recent-copy-unfinalized", run: || recent_copy(level::MAX - 1) };
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
 pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
@@ -170,24 +173,51 @@ fn a_deposed_leader_does_not_call_a_batch_out_of_order() {
 }
 
 /// The copy is newer than the progress in the metadata, so nobody can tell that it lacks a record.
-fn recent_copy() {
-    let mut cluster = healthy(3);
-    for _ in 0..3 {
+fn recent_copy(level: i32) {
+    let mut cluster = found(Settings { level, ..Settings::new(3, 3) }, steady_plan());
+    let restart = Duration::from_millis(100);
+    for _ in 0..2 {
         let leader = leading_follower(&mut cluster);
-        cluster.machines.get_mut(&leader).unwrap().copy_disk();
-        let copied = now();
-        cluster.expect("a later write is acknowledged", seconds(10), |cluster| {
-            cluster.product.clients.ledger.lock().partition(("events", 0)).last_write > copied
-        });
-        cluster.force(Fault::OlderDisk(leader), Duration::from_millis(100));
+        lose_last_write(&mut cluster, leader, restart);
         cluster.run_for(seconds(15));
+
+        let leader = cluster.first_leader();
+        lose_last_write(&mut cluster, leader, restart);
+        for other in [leader % 3 + 1, (leader + 1) % 3 + 1] {
+            cluster.inject(Fault::PowerCut(other), millis(0..1_000));
+        }
+        cluster.run_for(seconds(20));
+
+        // A follower comes back, and is the first in line when the leader is fenced.
+        let leader = leading_follower(&mut cluster);
+        let topology = cluster.newest().unwrap().topology();
+        let replicas = &registration(&topology, ("events", 0)).unwrap().replicas;
+        let next = replicas.iter().find(|replica| **replica != id(leader)).unwrap();
+        lose_last_write(&mut cluster, next.unsigned_abs().into(), restart);
+        cluster.inject(Fault::PowerCut(leader), seconds(10));
+        cluster.run_for(seconds(30));
     }
     cluster.finish();
 }
 
+/// Restarts a node from a snapshot that was taken just before a write to the first partition.
+fn lose_last_write(cluster: &mut Cluster, node: NodeId, downtime: Duration) {
+    cluster.expect("all replicas are in sync", seconds(60), |cluster| {
+        cluster.is_healthy()
+            && cluster.newest().unwrap().topology().partitions().all(|(_, it)| is_whole(it))
+    });
+    cluster.machines.get_mut(&node).unwrap().copy_disk();
+    let copied = now();
+    cluster.expect("a later write is acknowledged", seconds(10), |cluster| {
+        cluster.product.clients.ledger.lock().partition(("events", 0)).last_write > copied
+    });
+    cluster.force(Fault::OlderDisk(node), downtime);
+}
+
 #[test]
-fn a_leader_that_returns_at_once_with_a_recent_copy_of_its_disk_loses_nothing() {
+fn a_broker_that_returns_at_once_with_a_recent_copy_of_its_disk_loses_nothing() {
     RECENT_COPY.check(1, 1);
+    RECENT_COPY_UNFINALIZED.check(1, 1);
 }
 
 fn cut_leader() {

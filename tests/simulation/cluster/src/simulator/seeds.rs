@@ -67,9 +67,13 @@ pub(crate) fn run_chosen(histories: &[History]) {
 pub(crate) fn sabotage(name: &str) {
     use strandline_protocol::sabotage::{Sabotage, choose};
     use strandline_replica::rules::{Rule, break_rule};
-    break_rule((name == "isr").then_some(Rule::CommittedCount));
+    break_rule(match name {
+        "isr" => Some(Rule::CommittedCount),
+        "restart" => Some(Rule::CompareAfterRestart),
+        _ => None,
+    });
     choose(match name {
-        "none" | "isr" => None,
+        "none" | "isr" | "restart" => None,
         "vote-filter" => Some(Sabotage::NoVoteFilter),
         "coordinator" => Some(Sabotage::MarkersOnce),
         "tier" => Some(Sabotage::UnverifiedUpload),
