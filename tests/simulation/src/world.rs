@@ -662,35 +662,38 @@ impl World {
         Ok(())
     }
 
-    /// A broker returns from a snapshot that is too recent for the metadata to recognise. Others may
-    /// crash with it, as long as one of them stays in the ISR.
+    /// One or two brokers return from snapshots that are too recent for the metadata to recognise. Any
+    /// broker may crash with them, as long as one with all records stays in the ISR.
     ///
     /// # Errors
     /// If the partition does not recover, or an invariant does not hold any more.
     pub fn lose_last_writes(&mut self) -> Result<(), String> {
         let isr = self.registration().ok_or("no partition")?.isr;
-        let mut in_sync: Vec<usize> = isr.iter().copied().map(index).collect();
-        in_sync.shuffle(&mut self.random);
-        let [older, witness, ..] = in_sync[..] else { return Ok(()) };
-        self.nodes[older].back_up();
+        let mut older: Vec<usize> = isr.iter().copied().map(index).collect();
+        older.shuffle(&mut self.random);
+        let complete = older.pop();
+        older.truncate(self.random.random_range(1..NODES));
+        older.iter().for_each(|node| self.nodes[*node].back_up());
         for _ in 0..self.random.random_range(1..5) {
             (0..NODES).try_for_each(|node| self.write(node))?;
             self.go_on()?;
         }
         for node in 0..NODES {
-            if node == older || self.random.random_bool(0.5) {
+            if older.contains(&node) || self.random.random_bool(0.5) {
                 self.crash(node);
-                if node != older && node != witness && self.random.random_bool(0.5) {
+                if Some(node) != complete && self.random.random_bool(0.2) {
                     self.fence(node);
                 }
             }
         }
-        self.nodes[older].log = self.nodes[older].backup.take().expect("it was just taken").log;
-        self.start(older);
-        self.nodes[older].is_restored = true;
-        (0..self.random.random_range(0..10)).try_for_each(|_| self.go_on())?;
+        for node in older {
+            self.nodes[node].log = self.nodes[node].backup.take().expect("it was just taken").log;
+            self.start(node);
+            self.nodes[node].is_restored = true;
+        }
+        (0..self.random.random_range(0..20)).try_for_each(|_| self.go_on())?;
         self.heal()?;
-        self.nodes[older].is_restored = false;
+        self.nodes.iter_mut().for_each(|node| node.is_restored = false);
         self.check()
     }
 

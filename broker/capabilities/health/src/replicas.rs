@@ -122,6 +122,11 @@ impl HealthSource for ReplicaHealth {
             "They can be neither written nor read.",
             "See that broker's log for what to do.",
         );
+        let waiting = HealthKind::Offline.finding(
+            format!("wait for followers to reach their leader, broker {id}, which has restarted"),
+            "They can be neither written nor read.",
+            "This ends within seconds, unless a broker is down or a link between brokers is cut.",
+        );
         let behind = HealthKind::RefusesWrites.finding(
             format!("refuse writes, because broker {id} has less of them than the object store"),
             "Their producers fail.",
@@ -131,6 +136,7 @@ impl HealthSource for ReplicaHealth {
         found.extend(self.stopped(&all));
         found.extend(self.stalled_downloads(&all));
         found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));
+        found.extend(about(waiting.about(format!("restart {id}")), Partition::awaits_comparison));
         found.extend(about(behind.about(format!("history {id}")), |partition| {
             partition.leader_epoch().is_some() && partition.is_behind_store()
         }));

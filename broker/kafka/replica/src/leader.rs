@@ -640,6 +640,20 @@ impl Leader {
         self.committed.contains(&replica)
     }
 
+    pub fn node_id(&self) -> i32 {
+        self.node_id
+    }
+
+    /// The other members of the committed ISR.
+    pub fn in_sync_followers(&self) -> impl Iterator<Item = i32> {
+        self.committed.iter().copied().filter(|id| *id != self.node_id)
+    }
+
+    /// Whether a follower has begun a session in this epoch.
+    pub fn has_had_session(&self, replica: i32) -> bool {
+        self.others.iter().any(|it| it.replica == replica && it.session.is_some())
+    }
+
     pub fn is_eligible(&self, replica: i32) -> bool {
         self.eligible.contains(&replica)
     }

@@ -8,7 +8,7 @@
 //! | the preferred replica has been in sync for a while, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
 //! | this broker's disk is full | the next in-sync replica with space: see `full_disk` |
 //! | this broker's disk is slow | the next in-sync replica: see `slow_disk` |
-//! | this broker has restarted, and an in-sync follower has more records | that follower: see `restart_check` |
+//! | this broker has restarted, and an in-sync follower has more records, or none reaches it | that follower, or the next one: see `restart_check` |
 //! | no follower reaches this broker | the one that was last in sync: see `unreachable_leader` |
 
 use std::collections::HashSet;

@@ -99,19 +99,20 @@ impl Replica {
     /// The same for a log that a former process has written: it may be an older copy.
     pub fn restarted(high_watermark: i64) -> Self {
         let is_checked = keeps(Rule::CompareAfterRestart);
-        let restart_check = if is_checked { RestartCheck::Pending } else { RestartCheck::Passed };
+        let restart_check =
+            if is_checked { RestartCheck::pending() } else { RestartCheck::default() };
         Self { restart_check, ..Self::new(high_watermark) }
     }
 
     /// Whether this broker is the leader, but must not serve clients before its log is compared with
-    /// that of an in-sync follower.
+    /// those of its in-sync followers.
     pub fn awaits_comparison(&self) -> bool {
         self.leader().is_some() && !self.restart_check.allows_leading()
     }
 
-    /// Whether this broker has led since its start without that comparison.
+    /// Whether this broker leads without that comparison, because no follower was in sync.
     pub fn has_skipped_comparison(&self) -> bool {
-        self.restart_check == RestartCheck::Skipped
+        self.restart_check.is_skipped()
     }
 
     /// One past the last offset that clients see.
@@ -155,7 +156,7 @@ impl Replica {
             && (leader.leader_epoch() == leadership.leader_epoch || !keeps(Rule::ResetLeaderState))
         {
             leader.handle(Event::Registered(leadership));
-            self.restart_check.register(leader, false);
+            self.restart_check.update(leader);
             self.advance();
             return false;
         }
@@ -163,7 +164,8 @@ impl Replica {
         let ends = (log.end, log.durable_end);
         let committed = if keeps(Rule::ToldCommitted) { self.high_watermark } else { log.end };
         let leader = Leader::new(leadership, ends, committed, now);
-        self.restart_check.register(&leader, true);
+        self.restart_check.begin_epoch(now, leadership.lag_max);
+        self.restart_check.update(&leader);
         self.role = Role::Leader(Box::new(leader));
         self.advance();
         true
@@ -208,6 +210,9 @@ impl Replica {
     pub fn handle(&mut self, event: Event<'_>) {
         if let Role::Leader(leader) = &mut self.role {
             leader.handle(event);
+            if let Event::Tick(now) = event {
+                self.restart_check.tick(leader, now);
+            }
             debug_assert!(
                 leader.high_watermark() >= self.high_watermark,
                 "I6: {event:?} lowers the high watermark"
@@ -223,8 +228,8 @@ impl Replica {
     }
 
     /// Accepts the session of a follower whose process is `registered` and whose log is `follower`. Returns where it continues,
-    /// `None` if this broker does not lead in that epoch, still [awaits a comparison](Self::awaits_comparison), or the
-    /// follower has no replica.
+    /// `None` if this broker does not lead in that epoch, may lack records that the follower has, or the follower has
+    /// no replica.
     pub fn accept_session(
         &mut self,
         (replica, session): (i32, SessionId),
@@ -237,15 +242,14 @@ impl Replica {
         };
         let is_registered = registered == Some(session.incarnation);
         let is_current = leader.leader_epoch() == leader_epoch;
-        if !is_registered || !is_current {
+        let is_admitted = is_registered
+            && is_current
+            && self.restart_check.admits(leader, own, replica, follower);
+        if !is_admitted || !leader.accept_session(replica, session) {
             return None;
         }
-        if leader.is_in_isr(replica) {
-            self.restart_check.compare(own, replica, follower);
-        }
-        let is_accepted =
-            self.restart_check.allows_leading() && leader.accept_session(replica, session);
-        is_accepted.then(|| own.resumption(follower, tiered_end))
+        self.restart_check.update(leader);
+        Some(own.resumption(follower, tiered_end))
     }
 
     /// The replica that this broker is to transfer the leadership to.
@@ -271,7 +275,7 @@ impl Replica {
     /// The in-sync replicas to propose; see [`Leader::propose`].
     pub fn propose(&mut self, is_alive: impl Fn(i32, Option<Uuid>) -> bool) -> Option<IsrProposal> {
         match &mut self.role {
-            // The successor gets no session, so a proposal would sooner or later remove it.
+            // The successor may have no session, so a proposal would sooner or later remove it.
             Role::Leader(_) if self.restart_check.successor().is_some() => None,
             Role::Leader(leader) => {
                 let proposal = leader.propose(is_alive);
@@ -382,7 +386,7 @@ impl Replica {
     ) -> Option<Acknowledgement> {
         debug_assert!(!self.is_truncating, "I7: records arrive during a truncation");
         if log.end >= leader_high_watermark {
-            self.restart_check = RestartCheck::Passed;
+            self.restart_check = RestartCheck::default();
         }
         let shown = if keeps(Rule::ShownIsThere) { log.end } else { i64::MAX };
         self.high_watermark = leader_high_watermark.min(shown).max(self.high_watermark);

@@ -31,6 +31,7 @@ use super::leader::{Event, IsrProposal};
 use super::partitions::Partitions;
 use super::push_compression::Saving;
 use super::reach::Failures;
+use super::restart_check::next_in_turn;
 use super::slow_disk::DiskJudge;
 use super::throttle::Throttles;
 use super::to_follower::FollowerStream;
@@ -393,9 +394,8 @@ impl Replication {
     pub(super) fn abdicate(&self, tp: TopicPartition, registration: &PartitionRegistration) {
         let (metadata, leader_epoch) = (self.metadata.clone(), registration.leader_epoch);
         let TopicPartition { topic_id, partition } = tp;
-        // In a circle, so that two replicas that both refuse do not keep a third one out.
-        let others = registration.isr.iter().copied().filter(|id| *id != self.node_id);
-        let Some(successor) = others.min_by_key(|id| (*id < self.node_id, *id)) else { return };
+        let isr = registration.isr.iter().copied();
+        let Some(successor) = next_in_turn(self.node_id, isr) else { return };
         self.spawn("abdication", async move {
             let command = HandOver { topic_id, partition, leader_epoch, successor };
             // After a refusal the partition has changed, and the applier decides again.

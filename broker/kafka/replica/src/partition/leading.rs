@@ -18,12 +18,17 @@ impl Partition {
         self.state.lock().replica.leader().map(Leader::leader_epoch)
     }
 
-    /// Waits until a leader that has restarted has compared its log with that of an in-sync follower,
-    /// and either serves clients or has handed over. Any other replica does not wait.
+    /// Whether this broker is the leader, but has restarted and not yet compared its log with those of
+    /// its in-sync followers.
+    pub fn awaits_comparison(&self) -> bool {
+        self.leader_epoch().is_none() && self.state.lock().replica.awaits_comparison()
+    }
+
+    /// Waits until that comparison has ended: this broker serves clients, or has handed over.
     pub async fn compared(&self) {
         loop {
             let changed = self.leadership_changed.notified();
-            if self.leader_epoch().is_some() || self.elected_epoch().is_none() {
+            if !self.awaits_comparison() {
                 return;
             }
             changed.await;

@@ -637,9 +637,9 @@ impl Partition {
         let Some(leader) = state.replica.leader() else {
             return;
         };
-        if self.leader_epoch() != Some(leader.leader_epoch()) && !state.replica.awaits_comparison()
-        {
-            self.leader_epoch.store(leader.leader_epoch(), Ordering::Release);
+        let served = (!state.replica.awaits_comparison()).then(|| leader.leader_epoch());
+        if self.leader_epoch() != served {
+            self.leader_epoch.store(served.unwrap_or(NOT_LEADING), Ordering::Release);
             self.leadership_changed.notify_waiters();
             self.wake_tier();
         }

@@ -23,12 +23,15 @@ pub(super) const VOTER_CHANGE: History = History { name: "voter-change", run: vo
 pub(super) const CUT_FOLLOWERS: History = History { name: "cut-followers", run: cut_followers };
 pub(super) const CUT_LEADER: History = History { name: "cut-leader", run: cut_leader };
 pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_disk };
+pub(super) const IDLE_SLOW_DISK: History = History { name: "idle-slow-disk", run: idle_slow_disk };
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
 pub(super) const RECENT_COPY: History =
     History { name: "recent-copy", run: || recent_copy(level::MAX) };
 pub(super) const RECENT_COPY_UNFINALIZED: History =
     History { name: "recent-copy-unfinalized", run: || recent_copy(level::MAX - 1) };
+pub(super) const RECENT_COPY_CUT_OFF: History =
+    History { name: "recent-copy-cut-off", run: recent_copy_cut_off };
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
 pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
@@ -175,14 +178,13 @@ fn a_deposed_leader_does_not_call_a_batch_out_of_order() {
 /// The copy is newer than the progress in the metadata, so nobody can tell that it lacks a record.
 fn recent_copy(level: i32) {
     let mut cluster = found(Settings { level, ..Settings::new(3, 3) }, steady_plan());
-    let restart = Duration::from_millis(100);
     for _ in 0..2 {
         let leader = leading_follower(&mut cluster);
-        lose_last_write(&mut cluster, leader, restart);
+        lose_last_write(&mut cluster, leader);
         cluster.run_for(seconds(15));
 
         let leader = cluster.first_leader();
-        lose_last_write(&mut cluster, leader, restart);
+        lose_last_write(&mut cluster, leader);
         for other in [leader % 3 + 1, (leader + 1) % 3 + 1] {
             cluster.inject(Fault::PowerCut(other), millis(0..1_000));
         }
@@ -193,25 +195,59 @@ fn recent_copy(level: i32) {
         let topology = cluster.newest().unwrap().topology();
         let replicas = &registration(&topology, ("events", 0)).unwrap().replicas;
         let next = replicas.iter().find(|replica| **replica != id(leader)).unwrap();
-        lose_last_write(&mut cluster, next.unsigned_abs().into(), restart);
+        lose_last_write(&mut cluster, next.unsigned_abs().into());
         cluster.inject(Fault::PowerCut(leader), seconds(10));
         cluster.run_for(seconds(30));
     }
     cluster.finish();
 }
 
+/// The leader with the recent copy is cut off from its followers for longer than their lag time.
+fn recent_copy_cut_off() {
+    let mut cluster = healthy(3);
+    for kills_successor in [false, true] {
+        let leader = leading_follower(&mut cluster);
+        lose_last_write(&mut cluster, leader);
+        for other in [leader % 3 + 1, (leader + 1) % 3 + 1] {
+            cluster.inject(Fault::BlockedPort(leader, other), UNTIL_HEALED);
+        }
+        cluster.expect("it starts", seconds(5), |it| it.running().any(|(node, _)| node == leader));
+        cluster.await_finding(leader, "restart", seconds(5));
+        cluster.expect("a follower takes over", seconds(20), |it| it.first_leader() != leader);
+        if kills_successor {
+            cluster.inject(Fault::Kill(cluster.first_leader()), seconds(10));
+        } else {
+            cluster.run_for(seconds(25));
+        }
+        cluster.faults().end_after(Duration::ZERO, |fault| matches!(fault, Fault::BlockedPort(..)));
+        cluster.run_for(seconds(30));
+    }
+    cluster.finish();
+}
+
+#[test]
+fn a_restarted_leader_that_no_follower_reaches_hands_over_and_loses_nothing() {
+    RECENT_COPY_CUT_OFF.check(1, 1);
+}
+
 /// Restarts a node from a snapshot that was taken just before a write to the first partition.
-fn lose_last_write(cluster: &mut Cluster, node: NodeId, downtime: Duration) {
+fn lose_last_write(cluster: &mut Cluster, node: NodeId) {
     cluster.expect("all replicas are in sync", seconds(60), |cluster| {
         cluster.is_healthy()
             && cluster.newest().unwrap().topology().partitions().all(|(_, it)| is_whole(it))
     });
-    cluster.machines.get_mut(&node).unwrap().copy_disk();
-    let copied = now();
-    cluster.expect("a later write is acknowledged", seconds(10), |cluster| {
-        cluster.product.clients.ledger.lock().partition(("events", 0)).last_write > copied
-    });
-    cluster.force(Fault::OlderDisk(node), downtime);
+    let progress = |it: &Cluster| it.newest().unwrap().topology().brokers[&id(node)].progress;
+    let mut known = None;
+    // If the metadata notes more progress meanwhile, it may recognise the snapshot.
+    while known != progress(cluster) && !has_failed() {
+        known = progress(cluster);
+        cluster.machines.get_mut(&node).unwrap().copy_disk();
+        let copied = now();
+        cluster.expect("a later write is acknowledged", seconds(10), |cluster| {
+            cluster.product.clients.ledger.lock().partition(("events", 0)).last_write > copied
+        });
+    }
+    cluster.force(Fault::OlderDisk(node), Duration::from_millis(100));
 }
 
 #[test]
@@ -469,6 +505,31 @@ fn slow_disk() {
 #[test]
 fn a_broker_with_a_slow_disk_is_set_aside_unless_it_is_needed() {
     SLOW_DISK.check(1, 1);
+}
+
+/// The store would make even an idle broker write now and then.
+fn idle_slow_disk() {
+    let mut plan = steady_plan();
+    plan.topics.truncate(1);
+    plan.topics[0].configs = vec![("remote.storage.enable", "false".to_owned())];
+    let level = level::SLOW_DISKS - 1;
+    let mut cluster = found(Settings { level, ..Settings::new(3, 3) }, plan);
+    let slow = cluster.controller().unwrap() % 3 + 1;
+    cluster.inject(Fault::SlowDisk(slow, Duration::from_millis(400)), UNTIL_HEALED);
+    cluster.await_finding(slow, "slow_disk", seconds(30));
+    cluster.inject(Fault::Idle, UNTIL_HEALED);
+    cluster.run_for(seconds(20));
+    cluster.faults().end_after(Duration::ZERO, |fault| fault != Fault::Idle);
+    cluster.poll("the warning ends", seconds(60), |cluster| {
+        let findings = cluster.ask(slow, GetHealth {})?.findings;
+        Some(!findings.iter().any(|finding| finding.subject.starts_with("slow_disk")))
+    });
+    cluster.finish();
+}
+
+#[test]
+fn the_warning_about_a_slow_disk_ends_without_writes_before_finalize() {
+    IDLE_SLOW_DISK.check(1, 1);
 }
 
 fn outgrown_move() {
