@@ -38,7 +38,15 @@ pub(crate) fn no_majority(members: &[MemberStatus], answering: &BTreeSet<u64>) -
     let affects = "Offset commits and transactions fail, and no partition gets another leader.";
     if voters.len() - silent.len() >= needed {
         let problem = "enough voters are reachable: they are electing a leader";
-        return HealthKind::NoMajority.finding(problem, affects, "Wait a few seconds.");
+        let mut remedy = "Wait a few seconds.".to_owned();
+        if !silent.is_empty() {
+            remedy += &format!(
+                " If that does not help, start these voters too: {}. A broker with an older data \
+                 directory votes only when all others are present.",
+                silent.join(", ")
+            );
+        }
+        return HealthKind::NoMajority.finding(problem, affects, remedy);
     }
     HealthKind::NoMajority.finding(
         format!(
