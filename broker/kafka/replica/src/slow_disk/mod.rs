@@ -70,6 +70,10 @@ impl Replication {
                 journal.probe();
             }
             if std::mem::replace(&mut judged, count) == count {
+                // Below level 9, an idle disk cannot be probed. It delays nobody, so its verdict expires.
+                if self.slow_disk().is_some() && !self.has_level() {
+                    self.disk_judge().observe(Duration::ZERO, None, self.now());
+                }
                 continue;
             }
             let peers = match DiskJudge::needs_peers(own) {
