@@ -11,6 +11,7 @@ mod key_order;
 mod ledger;
 mod plan;
 mod progress;
+mod recent_copies;
 mod restore;
 mod scenarios;
 mod truth;
@@ -24,10 +25,11 @@ use strandline_seeds::{first_seed, seed_count};
 
 use self::plan::Plan;
 use self::progress::{SETTLED_TIMEOUT, write_timeout};
+use self::recent_copies::{RECENT_COPY, RECENT_COPY_CUT_OFF, RECENT_COPY_UNFINALIZED};
 use self::scenarios::{
     CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, IDLE_SLOW_DISK, INVARIANT, LATE_DRILL, NO_NEW_LINKS,
-    OUTGROWN_MOVE, RECENT_COPY, RECENT_COPY_CUT_OFF, RECENT_COPY_UNFINALIZED, RESTORED_MOVE,
-    SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER, VOTER_CHANGE, WRONG_CLOCKS,
+    OUTGROWN_MOVE, RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER,
+    VOTER_CHANGE, WRONG_CLOCKS,
 };
 use self::truth::NOTICE_TIMEOUT;
 use self::whole_nodes::WholeNodes;

@@ -14,7 +14,7 @@ use super::{Cluster, found};
 use crate::cluster::Settings;
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
-use crate::simulator::random::{millis, pick};
+use crate::simulator::random::pick;
 use crate::simulator::seeds::{History, sabotage};
 use crate::simulator::trace::{fail, has_failed};
 
@@ -26,12 +26,6 @@ pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_dis
 pub(super) const IDLE_SLOW_DISK: History = History { name: "idle-slow-disk", run: idle_slow_disk };
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
-pub(super) const RECENT_COPY: History =
-    History { name: "recent-copy", run: || recent_copy(level::MAX) };
-pub(super) const RECENT_COPY_UNFINALIZED: History =
-    History { name: "recent-copy-unfinalized", run: || recent_copy(level::MAX - 1) };
-pub(super) const RECENT_COPY_CUT_OFF: History =
-    History { name: "recent-copy-cut-off", run: recent_copy_cut_off };
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
 pub(super) const IDLE_HUNG_DISK: History = History { name: "idle-hung-disk", run: idle_hung_disk };
 pub(super) const SECOND_STOP: History = History { name: "second-stop", run: second_stop };
@@ -41,29 +35,29 @@ pub(super) const RESTORED_MOVE: History = History { name: "restored-move", run: 
 pub(super) const LATE_DRILL: History = History { name: "late-drill", run: late_drill };
 pub(super) const INVARIANT: History = History { name: "invariant", run: invariant };
 
-const UNTIL_HEALED: Duration = Duration::from_secs(3_600);
+pub(super) const UNTIL_HEALED: Duration = Duration::from_secs(3_600);
 
-const fn seconds(seconds: u64) -> Duration {
+pub(super) const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
 /// A cluster with three voters, tiered topics and the product's defaults.
-fn healthy(nodes: u64) -> Cluster {
+pub(super) fn healthy(nodes: u64) -> Cluster {
     found(Settings::new(nodes, 3), steady_plan())
 }
 
-fn steady_plan() -> Plan {
+pub(super) fn steady_plan() -> Plan {
     let mut plan = Plan { pause_ms_max: 400, has_operator: false, ..Plan::with_defaults(true) };
     plan.settings.push(("leader.imbalance.check.interval.seconds", "5".to_owned()));
     plan
 }
 
-fn id(node: NodeId) -> i32 {
+pub(super) fn id(node: NodeId) -> i32 {
     i32::try_from(node).unwrap()
 }
 
 impl Cluster {
-    fn first_leader(&self) -> NodeId {
+    pub(super) fn first_leader(&self) -> NodeId {
         let topology = self.newest().unwrap().topology();
         registration(&topology, ("events", 0)).unwrap().leader.unsigned_abs().into()
     }
@@ -79,7 +73,7 @@ impl Cluster {
         }
     }
 
-    fn await_finding(&mut self, node: NodeId, subject: &str, timeout: Duration) {
+    pub(super) fn await_finding(&mut self, node: NodeId, subject: &str, timeout: Duration) {
         let matches = |finding: &HealthFinding| finding.subject.starts_with(subject);
         self.poll(&format!("health reports {subject}"), timeout, |cluster| {
             Some(cluster.ask(node, GetHealth {})?.findings.iter().any(matches))
@@ -149,7 +143,7 @@ fn a_new_controller_completes_a_change_of_the_voters() {
 }
 
 /// The first leader, once it is not the controller.
-fn leading_follower(cluster: &mut Cluster) -> NodeId {
+pub(super) fn leading_follower(cluster: &mut Cluster) -> NodeId {
     while cluster.controller() == Some(cluster.first_leader()) && !has_failed() {
         cluster.inject(Fault::Stop(cluster.first_leader()), seconds(1));
         cluster.run_for(seconds(20));
@@ -173,87 +167,6 @@ fn stale_leader() {
 #[test]
 fn a_deposed_leader_does_not_call_a_batch_out_of_order() {
     STALE_LEADER.check(1, 1);
-}
-
-/// The copy is newer than the progress in the metadata, so nobody can tell that it lacks a record.
-fn recent_copy(level: i32) {
-    let mut cluster = found(Settings { level, ..Settings::new(3, 3) }, steady_plan());
-    for _ in 0..2 {
-        let leader = leading_follower(&mut cluster);
-        lose_last_write(&mut cluster, leader);
-        cluster.run_for(seconds(15));
-
-        let leader = cluster.first_leader();
-        lose_last_write(&mut cluster, leader);
-        for other in [leader % 3 + 1, (leader + 1) % 3 + 1] {
-            cluster.inject(Fault::PowerCut(other), millis(0..1_000));
-        }
-        cluster.run_for(seconds(20));
-
-        // A follower comes back, and is the first in line when the leader is fenced.
-        let leader = leading_follower(&mut cluster);
-        let topology = cluster.newest().unwrap().topology();
-        let replicas = &registration(&topology, ("events", 0)).unwrap().replicas;
-        let next = replicas.iter().find(|replica| **replica != id(leader)).unwrap();
-        lose_last_write(&mut cluster, next.unsigned_abs().into());
-        cluster.inject(Fault::PowerCut(leader), seconds(10));
-        cluster.run_for(seconds(30));
-    }
-    cluster.finish();
-}
-
-/// The leader with the recent copy is cut off from its followers for longer than their lag time.
-fn recent_copy_cut_off() {
-    let mut cluster = healthy(3);
-    for kills_successor in [false, true] {
-        let leader = leading_follower(&mut cluster);
-        lose_last_write(&mut cluster, leader);
-        for other in [leader % 3 + 1, (leader + 1) % 3 + 1] {
-            cluster.inject(Fault::BlockedPort(leader, other), UNTIL_HEALED);
-        }
-        cluster.expect("it starts", seconds(5), |it| it.running().any(|(node, _)| node == leader));
-        cluster.await_finding(leader, "restart", seconds(5));
-        cluster.expect("a follower takes over", seconds(20), |it| it.first_leader() != leader);
-        if kills_successor {
-            cluster.inject(Fault::Kill(cluster.first_leader()), seconds(10));
-        } else {
-            cluster.run_for(seconds(25));
-        }
-        cluster.faults().end_after(Duration::ZERO, |fault| matches!(fault, Fault::BlockedPort(..)));
-        cluster.run_for(seconds(30));
-    }
-    cluster.finish();
-}
-
-#[test]
-fn a_restarted_leader_that_no_follower_reaches_hands_over_and_loses_nothing() {
-    RECENT_COPY_CUT_OFF.check(1, 1);
-}
-
-/// Restarts a node from a snapshot that was taken just before a write to the first partition.
-fn lose_last_write(cluster: &mut Cluster, node: NodeId) {
-    cluster.expect("all replicas are in sync", seconds(60), |cluster| {
-        cluster.is_healthy()
-            && cluster.newest().unwrap().topology().partitions().all(|(_, it)| is_whole(it))
-    });
-    let progress = |it: &Cluster| it.newest().unwrap().topology().brokers[&id(node)].progress;
-    let mut known = None;
-    // If the metadata notes more progress meanwhile, it may recognise the snapshot.
-    while known != progress(cluster) && !has_failed() {
-        known = progress(cluster);
-        cluster.machines.get_mut(&node).unwrap().copy_disk();
-        let copied = now();
-        cluster.expect("a later write is acknowledged", seconds(10), |cluster| {
-            cluster.product.clients.ledger.lock().partition(("events", 0)).last_write > copied
-        });
-    }
-    cluster.force(Fault::OlderDisk(node), Duration::from_millis(100));
-}
-
-#[test]
-fn a_broker_that_returns_at_once_with_a_recent_copy_of_its_disk_loses_nothing() {
-    RECENT_COPY.check(1, 1);
-    RECENT_COPY_UNFINALIZED.check(1, 1);
 }
 
 fn cut_leader() {
