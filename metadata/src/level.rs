@@ -10,7 +10,7 @@ use crate::resource_type::LINK;
 pub const MIN: i32 = 1;
 
 /// The highest level that this build reads, and writes once it is finalized.
-pub const MAX: i32 = 9;
+pub const MAX: i32 = 10;
 
 // Each constant is the level from which a feature is available. A released value must not change.
 
@@ -109,6 +109,13 @@ pub const SLOW_DISKS: i32 = 9;
 pub const KEY_ORDER: i32 = 9;
 /// Raft's terms have 32 random bits, and snapshots name the first entries of the latest ones.
 pub const UNIQUE_TERMS: i32 = 9;
+
+/// A new topic without a replication factor wants three replicas, and gains them when brokers join.
+pub const DEFAULT_REPLICAS: i32 = 10;
+/// Topics that are older than the bucket are tiered too.
+pub const TIERED_OLDER_TOPICS: i32 = 10;
+/// A user's SCRAM credentials are independent, unless one request set both.
+pub const INDEPENDENT_CREDENTIALS: i32 = 10;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

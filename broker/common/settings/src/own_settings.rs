@@ -87,6 +87,11 @@ settings! {
          cluster." {
             default: Fallback::Text("false"),
         };
+    ALLOW_UNSECURED_COPY: bool = BrokerStatic(Own) "allow.unsecured.copy",
+        "Whether a read-only replica or a restored broker starts without the logins or the ACLs \
+         that the original cluster enforced. Anyone who can reach it can then read every topic." {
+            default: Fallback::Text("false"),
+        };
     ADMIN_LISTENER: Option<String> = BrokerStatic(Own) "admin.listener",
         "The HTTP address for health, readiness and metrics, as HOST:PORT. Port 0 picks a free one." {
             default: Fallback::Text("127.0.0.1:9644"),
@@ -466,6 +471,12 @@ settings! {
                 _ => Err("must be 1, 3 or 5".to_owned()),
             }),
         };
+    METRICS_ALLOWED_NETWORKS: Vec<String> = BrokerStatic(Own) "metrics.allowed.networks",
+        "Addresses or ranges from which /metrics shows the names of tenants, topics and groups \
+         without a login, although the admin port needs one." {
+            default: Fallback::Text(""),
+            validator: ADDRESS_RANGES,
+        };
     METRICS_SERIES_MAX: i32 = BrokerStatic(Own) "metrics.series.max",
         "Maximum number of series in /metrics; topics and groups beyond it are shown as one sum." {
             default: Fallback::Text("2000"),
@@ -576,7 +587,8 @@ settings! {
     TIER_DEFAULT_ENABLE: bool = BrokerDynamic(Same) "tier.default.enable",
         "Whether topics that do not set remote.storage.enable are tiered. Requires tier.url. If \
          this setting is not set and tier.url is, new topics are created with \
-         remote.storage.enable=true, and existing topics are unchanged." {
+         remote.storage.enable=true. Unless it is false, the topics that are older than the \
+         bucket get that config too." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };

@@ -9,10 +9,10 @@ use crate::command::Cmd;
 use crate::workspace::{self, cargo};
 
 /// The last commit of the former level.
-pub(super) const COMMIT: &str = "5d173fc044631e1b3f43264233e630f26f71db5d";
+pub(super) const COMMIT: &str = "d2a0106b5056080d493d5ba1caf4c32389f240bb";
 
 /// The highest level that it supports.
-pub const PREVIOUS_LEVEL: i32 = 8;
+pub const PREVIOUS_LEVEL: i32 = 9;
 
 /// A program that supports only the former level.
 ///

@@ -17,7 +17,7 @@ use crate::suites::containers::engine::{Engine, TIMEOUT};
 const HELM_TIMEOUT: Duration = Duration::from_secs(400);
 
 /// The last commit that counts as released.
-const RELEASED: &str = "5d173fc0";
+const RELEASED: &str = "d2a0106b";
 
 const RESOURCES: &str = "
 topics:
