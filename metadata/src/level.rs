@@ -116,6 +116,8 @@ pub const DEFAULT_REPLICAS: i32 = 10;
 pub const TIERED_OLDER_TOPICS: i32 = 10;
 /// A user's SCRAM credentials are independent, unless one request set both.
 pub const INDEPENDENT_CREDENTIALS: i32 = 10;
+/// `topic forget` compacts records that a table has not read.
+pub const FORGET_PASSES_TABLES: i32 = 10;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

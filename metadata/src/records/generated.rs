@@ -4108,6 +4108,7 @@ pub struct TableStateRecord {
     pub schemas: Vec<TableSchema>,
     pub acknowledged_commit: i64,
     pub is_tenants_problem: bool,
+    pub forgotten_ends: Vec<i64>,
 }
 
 impl TableStateRecord {
@@ -4128,6 +4129,7 @@ impl TableStateRecord {
                     0 => s.schemas = r.array(f, "schemas", |r| Ok(TableSchema::read(r, v)?))?,
                     1 => s.acknowledged_commit = r.i64()?,
                     2 => s.is_tenants_problem = r.bool()?,
+                    3 => s.forgotten_ends = r.array(f, "forgotten_ends", |r| Ok(r.i64()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -4148,10 +4150,11 @@ impl TableStateRecord {
         w.bool(s.is_blocked);
         s.progress.write(w, v)?;
         if f {
-            w.unsigned_varint(u32::from(!s.schemas.is_empty()) + u32::from(s.acknowledged_commit != 0) + u32::from(s.is_tenants_problem));
+            w.unsigned_varint(u32::from(!s.schemas.is_empty()) + u32::from(s.acknowledged_commit != 0) + u32::from(s.is_tenants_problem) + u32::from(!s.forgotten_ends.is_empty()));
             if !s.schemas.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.schemas, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.acknowledged_commit != 0 { w.tagged_field(1, |w| { w.i64(s.acknowledged_commit); Ok(()) })?; }
             if s.is_tenants_problem { w.tagged_field(2, |w| { w.bool(s.is_tenants_problem); Ok(()) })?; }
+            if !s.forgotten_ends.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.forgotten_ends, |w, x| { w.i64(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -4172,6 +4175,7 @@ impl TableStateRecord {
         s.schemas = (0..g.count()).map(|_| TableSchema::sample(g, v)).collect();
         s.acknowledged_commit = g.i64();
         s.is_tenants_problem = g.bool();
+        s.forgotten_ends = (0..g.count()).map(|_| g.i64()).collect();
         let _ = (g, v);
         s
     }
