@@ -15,6 +15,7 @@ use crate::shared::group_configs;
 use crate::shared::transaction::Transaction;
 use crate::suite::{Class, Run, Suite, When};
 use crate::suites::admin::Api;
+use crate::suites::registry::Registry;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "inventory",
@@ -49,6 +50,7 @@ fn run(run: &mut Run) -> Result<()> {
     run.check("configs of groups are copied, followed and verified", both.copy_configs());
     run.check("a group without offsets gets its configs", both.configure_unused());
     run.check("records after an open transaction are compared", both.hang());
+    run.check("schemas that are left behind stop a cutover and an import", both.leave_schemas());
     run.check("schemas, ACLs and quotas are listed", both.list_the_rest());
     run.check("what cannot be read is a warning", both.hide());
     run.check("a promotion needs no source", both.promote());
@@ -300,6 +302,27 @@ impl Both {
         let is_reported = found["warnings"].to_string().contains("open at offset 100");
         ensure!(found["records"] == 201 && is_reported, "{found}");
         Ok(())
+    }
+
+    fn leave_schemas(&self) -> Result<()> {
+        let (there, here) = (self.source.bootstrap(), self.target.admin());
+        for topic in ["framed", "loaded", "known"] {
+            logs::create(there, topic, 1, &CONFIGS)?;
+            let produce = Broker::command_line()?.args(["produce", topic, "-b", there]);
+            produce.input("\0\0\0\0\x01value\n").output()?;
+        }
+        // The first schema gets the id 1. A subject with another id does not explain the records.
+        let registry = Registry(Api::new(here));
+        registry.register("known-value", &json!("string"))?;
+        registry.register("framed-value", &json!("long"))?;
+        self.link("known", "")?;
+        self.admin.run("link cutover known")?;
+        self.link("framed", "")?;
+        self.admin.fails("link cutover framed", "--accept schemas")?;
+        self.cut_over("framed --accept schemas", "accepted")?;
+        let import = format!("import --from {there} --topics loaded");
+        self.admin.fails(&import, "--accept schemas")?;
+        self.says(&format!("{import} --accept schemas"), "accepted")
     }
 
     fn list_the_rest(&self) -> Result<()> {

@@ -150,6 +150,7 @@ impl Session {
         self.copy_group_configs(&groups, topics).await?;
         let inventory = self.inventory(&self.source_names(topics)).await;
         inventory.add_to(report);
+        report.differences.extend(inventory.without_schemas);
         // An operator who has selected some groups has decided about the others, unless a name
         // is misspelt.
         if self.definition.groups.is_empty() || inventory.has_unmatched_groups {
@@ -189,8 +190,8 @@ impl Links {
         Ok(report)
     }
 
-    /// Starts the cutover of the selected topics, or of none if any of them was never copied, or if a
-    /// group would skip records.
+    /// Starts the cutover of the selected topics, or of none if any of them was never copied, if a
+    /// group would skip records, or if schemas would be left behind.
     ///
     /// # Errors
     /// If a source is unavailable, a pattern matches nothing, or the metadata refuses the change.
@@ -240,6 +241,7 @@ impl Links {
         let linkable = session.linkable(&catalog);
         let inventory = session.inventory(&linkable).await;
         inventory.add_to(&mut report);
+        report.differences.extend(inventory.without_schemas);
         if inventory.has_unmatched_groups {
             report.differences.extend(inventory.skipping.into_iter().take(SKIPPING_MAX));
         }

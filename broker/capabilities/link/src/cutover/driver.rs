@@ -14,7 +14,7 @@ use super::machine::{self, Cutover, Observation, Step, Verdict};
 use crate::definition::Definition;
 use crate::ends::{Bounds, Leaders};
 use crate::groups::{self, unmatched};
-use crate::inventory::SourceTopics;
+use crate::inventory::{Inventory, SourceTopics};
 use crate::links::Inner;
 use crate::session::Session;
 use crate::states::{Linked, ids};
@@ -181,7 +181,21 @@ impl Session {
         {
             report.differences.extend(Box::pin(self.forgotten_groups(&pairs)).await);
         }
+        if !self.definition.has_registry() {
+            report.differences.extend(Box::pin(self.forgotten_schemas(&pairs)).await);
+        }
         self.conclude(&pairs, complete, &report).await
+    }
+
+    /// Repeats the check for schema ids, because the records that have them may have arrived while
+    /// the cutover waited. The comparison of the records reports those that cannot be read.
+    async fn forgotten_schemas(&self, pairs: &[Pair]) -> Vec<Difference> {
+        let topics = pairs.iter().map(|Pair { linked, source, .. }| {
+            (self.definition.source_name(linked.name()), Some(source.clone()))
+        });
+        let (topics, mut inventory) = (topics.collect(), Inventory::default());
+        self.check_schema_ids(&topics, &mut inventory).await;
+        inventory.without_schemas
     }
 
     /// Repeats the check for unselected groups. A group that had read everything when the cutover

@@ -30,6 +30,8 @@ pub(crate) struct Inventory {
     pub(crate) items: Vec<InventoryItem>,
     /// The groups that would skip records, because the link does not copy their offsets.
     pub(crate) skipping: Vec<Difference>,
+    /// The topics whose records have ids of schemas that the link does not copy.
+    pub(crate) without_schemas: Vec<Difference>,
     /// Whether one of the link's names or patterns matches no group with offsets.
     pub(crate) has_unmatched_groups: bool,
 }

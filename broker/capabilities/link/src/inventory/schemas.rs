@@ -1,6 +1,8 @@
 //! The schemas of the linked topics. A Kafka cluster does not name its registry, so for a link
 //! without one, only the records show that there are schemas.
 
+use std::collections::HashSet;
+
 use anyhow::{Context as _, Result};
 use strandline_registry::copy::KEYS_ADVICE;
 use strandline_schema::{Framed, Part, SchemaId};
@@ -8,9 +10,14 @@ use strandline_schema::{Framed, Part, SchemaId};
 use super::{Inventory, Kind, SourceTopics, State};
 use crate::ends::Bounds;
 use crate::session::{SAMPLES_MAX, Session, concurrently};
+use crate::verify::{Difference, DifferenceKind};
 
 /// The last offsets of a partition that are read. Some of them may be transaction markers.
 const SAMPLE_OFFSETS: i64 = 4;
+
+const WITHOUT_SCHEMAS: &str = "its records seem to have ids of schemas that this registry lacks, and \
+    would decode with other schemas here; add --schema-registry to `link create` or `import`. If your \
+    clients keep their registry, or these are no ids, pass --accept schemas";
 
 impl Session {
     pub(super) async fn list_schemas(&self, topics: &SourceTopics<'_>, inventory: &mut Inventory) {
@@ -24,6 +31,15 @@ impl Session {
                 format!("the encryption keys of the subjects {names}: {KEYS_ADVICE}")
             });
         }
+        self.check_schema_ids(topics, inventory).await;
+    }
+
+    /// For a link that copies no schemas.
+    pub(crate) async fn check_schema_ids(
+        &self,
+        topics: &SourceTopics<'_>,
+        inventory: &mut Inventory,
+    ) {
         let mut checks = Vec::new();
         for (topic, bounds) in topics {
             checks.push(self.lacks_schemas(topic, bounds.as_ref()));
@@ -33,6 +49,10 @@ impl Session {
             let all = topics.keys().zip(&outcomes);
             all.filter(move |(_, it)| it.as_ref().ok() == wanted.as_ref()).map(|(topic, _)| *topic)
         };
+        inventory.without_schemas.extend(having(Some(true)).map(|topic| {
+            let local = self.definition.prefixed(topic);
+            Difference::new(DifferenceKind::Schemas, &local, WITHOUT_SCHEMAS)
+        }));
         inventory.add_named(Kind::Schemas, State::NotCopied, having(Some(true)), |names| {
             format!(
                 "schemas, but the records of {names} seem to have schema ids; add --schema-registry"
@@ -45,8 +65,8 @@ impl Session {
         }
     }
 
-    /// Whether the last keys or values of one partition have schema ids, but no subject here. Large
-    /// binary numbers look like ids too.
+    /// Whether the last keys or values of one partition have schema ids that their subject here
+    /// lacks. Large binary numbers look like ids too.
     async fn lacks_schemas(&self, topic: &str, bounds: Option<&Bounds>) -> Result<bool> {
         let Bounds { start, stable, .. } = bounds.context("a partition has no leader")?;
         let mut partitions = (0..).zip(start.iter().zip(stable));
@@ -55,23 +75,30 @@ impl Session {
             return Ok(false);
         };
         let offsets = end.saturating_sub(SAMPLE_OFFSETS).max(*start)..*end;
-        let mut have_ids = [None; 2];
+        // `None` stands for a key or value without an id.
+        let mut ids = [HashSet::new(), HashSet::new()];
         let reading = self.sample_source(topic, partition, offsets).for_each(|record| {
             let parts = Part::BOTH.into_iter().zip([record.key, record.value]);
-            for ((part, bytes), have_ids) in parts.zip(&mut have_ids) {
+            for ((part, bytes), ids) in parts.zip(&mut ids) {
                 let Some(bytes) = bytes else { continue };
-                let has_id = Framed::read(part, bytes, record.headers())
-                    .is_some_and(|framed| !matches!(framed.id, SchemaId::Number(..=0)));
-                *have_ids.get_or_insert(true) &= has_id;
+                let id = Framed::read(part, bytes, record.headers()).map(|framed| framed.id);
+                ids.insert(id.filter(|id| !matches!(id, SchemaId::Number(..=0))));
             }
             Ok(())
         });
         reading.await?;
-        for (part, have_ids) in Part::BOTH.into_iter().zip(have_ids) {
+        for (part, ids) in Part::BOTH.into_iter().zip(ids) {
+            if ids.is_empty() || ids.contains(&None) {
+                continue;
+            }
             let subject = part.subject(&self.definition.prefixed(topic));
-            if have_ids == Some(true)
-                && self.inner.registry().version(&subject, "latest", true).await.is_err()
-            {
+            let versions = self.inner.registry().versions(&subject).await.unwrap_or_default();
+            let is_known = |id: SchemaId| match id {
+                SchemaId::Number(id) => versions.iter().any(|version| version.id == Some(id)),
+                // No other schema can get it.
+                SchemaId::Guid(_) => !versions.is_empty(),
+            };
+            if !ids.into_iter().flatten().all(is_known) {
                 return Ok(true);
             }
         }
