@@ -26,15 +26,6 @@ pub struct TimeRange<'a> {
     pub times: Range<i64>,
 }
 
-/// Whether some offsets have a record of a range.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Presence {
-    Present,
-    Absent,
-    /// The search has used up its bytes.
-    Unknown,
-}
-
 /// The timestamps from one time up to another. `None` if both are missing, which also includes the
 /// records without a timestamp.
 pub fn times(from: Option<i64>, to: Option<i64>) -> Option<Range<i64>> {
@@ -57,21 +48,14 @@ impl TimeRange<'_> {
         Ok(found.get(&partition).map(|found| offset.max(*found)))
     }
 
-    /// Searches `offsets`, whatever became of their transactions, and takes what it reads from `bytes_left`.
-    pub async fn search(
-        &self,
-        partition: i32,
-        offsets: Range<i64>,
-        bytes_left: &mut usize,
-    ) -> Result<Presence> {
+    /// Whether a transaction that is open at `offsets.start` keeps a record of the range from readers
+    /// of committed records.
+    pub async fn is_held_back(&self, partition: i32, offsets: Range<i64>) -> Result<bool> {
         let Self { client, topic, .. } = *self;
         let (isolation, wait) = (Isolation::ReadUncommitted, Duration::ZERO);
         let reading = Reading { client, topic, partition, isolation, bytes_max: FETCH_BYTES, wait };
         let (mut next, mut deadline) = (offsets.start, Instant::now() + DELIVERY_TIMEOUT);
         while let Some(offset) = self.skip(partition, next).await?.filter(|it| *it < offsets.end) {
-            if *bytes_left == 0 {
-                return Ok(Presence::Unknown);
-            }
             let Some(fetched) = reading.attempt(offset).await? else {
                 if Instant::now() >= deadline {
                     return Err(reading.undelivered(offset).await.into());
@@ -79,7 +63,6 @@ impl TimeRange<'_> {
                 tokio::time::sleep(RETRY_PAUSE).await;
                 continue;
             };
-            *bytes_left = bytes_left.saturating_sub(fetched.records.len());
             let batches = fetched.batches()?;
             let end = batches.last().map(|(batch, _)| batch.header().end_offset());
             next =
@@ -90,19 +73,12 @@ impl TimeRange<'_> {
                 for record in &batch.records(BATCH_BYTES_MAX)? {
                     let record = record?;
                     if offsets.contains(&record.offset) && self.times.contains(&record.timestamp) {
-                        return Ok(Presence::Present);
+                        return Ok(true);
                     }
                 }
             }
         }
-        Ok(Presence::Absent)
-    }
-
-    /// Whether a transaction that is open at `offsets.start` keeps a record of the range from readers
-    /// of committed records.
-    pub async fn is_held_back(&self, partition: i32, offsets: Range<i64>) -> Result<bool> {
-        let mut unlimited = usize::MAX;
-        Ok(self.search(partition, offsets, &mut unlimited).await? == Presence::Present)
+        Ok(false)
     }
 }
 

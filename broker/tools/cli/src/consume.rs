@@ -205,8 +205,7 @@ async fn by_offset(
         }
     }
     Box::pin(explain(client, arguments, &positions)).await?;
-    // Only a read from the start finds the first record that is too late.
-    if arguments.current && arguments.until_timestamp.is_none() && !arguments.follow {
+    if arguments.current && !arguments.follow {
         return Box::pin(current::search(client, arguments, positions, printer)).await;
     }
     print_partitions(client, arguments, positions, printer).await
@@ -255,8 +254,9 @@ async fn print_partitions(
     let (mut is_unavailable, mut slow) = (false, SlowRead::new(arguments.follow));
     let mut times = Times::new(client, arguments);
     while !positions.is_empty() {
+        times.check_clock();
         let (mut has_printed, mut undelivered) = (false, None);
-        let (mut finished, mut held) = (Vec::new(), Vec::new());
+        let (mut finished, mut held, mut has_failed) = (Vec::new(), Vec::new(), false);
         for (partition, offset) in &mut positions {
             let reading = reading(client, arguments, *partition, wait);
             let fetched = match reading.attempt(*offset).await {
@@ -265,6 +265,7 @@ async fn print_partitions(
                     if !std::mem::replace(&mut is_unavailable, true) {
                         note(format!("{error}; retrying"));
                     }
+                    has_failed = true;
                     tokio::time::sleep(RETRY_PAUSE).await;
                     continue;
                 }
@@ -294,7 +295,7 @@ async fn print_partitions(
         positions.retain(|partition, _| !finished.contains(partition));
         match undelivered.filter(|_| !has_printed) {
             Some((reading, offset)) => slow.check(&reading, offset).await?,
-            None if has_printed || arguments.follow => slow.reset(),
+            None if has_printed || has_failed || times.follows => slow.reset(),
             None => return Box::pin(times.note_transactions(held)).await,
         }
     }

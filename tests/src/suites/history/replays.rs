@@ -78,19 +78,16 @@ pub(super) fn time_range(run: &Run, broker: &Broker) -> Result<()> {
             until,
         ];
         let said = strandline(broker, &words)?.args(more).env("TZ", "UTC").finish()?.succeeded()?;
-        anyhow::Ok((days(&said.stdout)?, said.stderr.contains("--all-in-range")))
+        days(&said.stdout)
     };
     for _ in 0..2 {
         let found = [
             consume("2026-01-21", &[])?,
-            consume("2026-01-21", &["--all-in-range"])?,
-            consume("2026-12-01", &["--all-in-range"])?,
+            consume("2026-01-21", &["--follow"])?,
+            consume("2026-12-01", &[])?,
         ];
-        let wanted = [
-            (vec![10], true),
-            (vec![10, 11, 12, 19], false),
-            (vec![10, 200, 11, 300, 12, 20, 19], false),
-        ];
+        let wanted =
+            [vec![10, 11, 12, 19], vec![10, 11, 12, 19], vec![10, 200, 11, 300, 12, 20, 19]];
         ensure!(found == wanted, "{found:?}");
         strandline(broker, &["tier", "offload", "unordered", "--admin", broker.admin()])?
             .output()?;

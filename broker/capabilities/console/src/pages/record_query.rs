@@ -171,9 +171,7 @@ pub(super) fn command(cx: &Context<'_>) -> Command {
         command = command.flag("--ignore-case");
     }
     let before = cx.text("before").trim();
-    if !before.is_empty() {
-        command = command.option("--until-timestamp", before).flag("--all-in-range");
-    }
+    command = command.optional("--until-timestamp", before);
     command = command.optional("--partition", cx.text("partition").trim());
     match start(cx) {
         "" if !is_filtered && before.is_empty() => {

@@ -32,21 +32,15 @@ pub(crate) struct Consume {
     /// Start at this offset; a negative value counts from the end
     #[arg(long, allow_hyphen_values = true, conflicts_with_all = ["from_timestamp", "group"])]
     pub(crate) from_offset: Option<i64>,
-    /// Start at the first record at or after this time: an age (1h), a date, or Unix time in
-    /// milliseconds
+    /// Print only records at or after this time: an age (1h), a date, or Unix time in milliseconds
     #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with = "group")]
     pub(crate) from_timestamp: Option<i64>,
     /// Stop before this offset in each partition
     #[arg(long, value_name = "OFFSET", conflicts_with = "group")]
     pub(crate) until_offset: Option<i64>,
-    /// Stop at the first record at or after this time: an age, a date, or Unix time in
-    /// milliseconds
+    /// Print only records before this time: an age, a date, or Unix time in milliseconds
     #[arg(long, value_name = "TIME", value_parser = timestamp, conflicts_with = "group")]
     pub(crate) until_timestamp: Option<i64>,
-    /// Print every record from --from-timestamp up to --until-timestamp, and no other, even if
-    /// timestamps are out of order
-    #[arg(long, conflicts_with = "group")]
-    pub(crate) all_in_range: bool,
     /// Read as a member of this group, and commit the offsets of printed records
     #[arg(long, short, conflicts_with = "partition")]
     pub(crate) group: Option<String>,
@@ -68,7 +62,7 @@ pub(crate) struct Consume {
     /// Accepted for compatibility with Kafka's console consumer; this is the default
     #[arg(long, hide = true, conflicts_with_all = ["from_offset", "from_timestamp"])]
     pub(crate) from_beginning: bool,
-    /// Wait for more records at the end
+    /// Wait for more records at the end, up to the time in --to
     #[arg(long, short)]
     pub(crate) follow: bool,
     /// Stop after this many records
@@ -151,12 +145,8 @@ impl Consume {
         }
         self.offset.clone().into_iter().try_for_each(|short| self.expand(short))?;
         anyhow::ensure!(
-            !self.all_in_range || self.times().is_some(),
-            "--all-in-range needs --from-timestamp or --until-timestamp"
-        );
-        anyhow::ensure!(
-            !self.all_in_range || self.times().is_none_or(|times| times.start <= times.end),
-            "--from-timestamp is after --until-timestamp"
+            self.times().is_none_or(|times| times.start <= times.end),
+            "the range of time ends before it starts"
         );
         Ok(self)
     }

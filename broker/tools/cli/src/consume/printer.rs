@@ -26,20 +26,6 @@ enum Style {
     Format(RecordFormat),
 }
 
-/// The offset or time at which printing stops.
-#[derive(Debug, Default)]
-struct Until {
-    offset: Option<i64>,
-    timestamp: Option<i64>,
-}
-
-impl Until {
-    fn is_reached(&self, record: &RecordView<'_>) -> bool {
-        self.offset.is_some_and(|offset| record.offset >= offset)
-            || self.timestamp.is_some_and(|timestamp| record.timestamp >= timestamp)
-    }
-}
-
 /// The newest record of a key in one partition, as it would be printed.
 #[derive(Debug)]
 struct Newest {
@@ -54,7 +40,8 @@ pub(crate) struct Printer<W> {
     pub(super) out: W,
     topic: String,
     style: Style,
-    until: Until,
+    /// Printing stops before it.
+    until_offset: Option<i64>,
     pub(super) selector: Selector,
     /// Number of records that may still be printed.
     pub(super) left: u64,
@@ -73,7 +60,7 @@ pub(crate) struct Printer<W> {
 pub(crate) struct Printed {
     /// Offset after the last printed record.
     pub(crate) next: i64,
-    /// Whether the `--until-*` limit of the partition was reached.
+    /// Whether `--until-offset` was reached.
     pub(super) is_finished: bool,
     /// Whether the last record was outside the time range of the filter.
     pub(super) has_missed: bool,
@@ -94,16 +81,13 @@ impl Printer<io::Stdout> {
     pub(super) fn new(arguments: &Consume) -> Result<Self> {
         let all = Self::all(arguments.output, arguments.verbose);
         let mut filter = arguments.filter.build()?;
-        filter.times = arguments.times().filter(|_| arguments.all_in_range);
+        filter.times = arguments.times();
         let is_unspecified = arguments.isolation.is_none() && !arguments.current;
         let marks_transactions = is_unspecified && arguments.output == DataFormat::Json;
         Ok(Self {
             topic: arguments.topic.clone(),
             style: arguments.format.clone().map_or_else(|| all.style.clone(), Style::Format),
-            until: Until {
-                offset: arguments.until_offset,
-                timestamp: arguments.until_timestamp.filter(|_| !arguments.all_in_range),
-            },
+            until_offset: arguments.until_offset,
             selector: Selector::new(filter, arguments.decode),
             left: arguments.max_records.unwrap_or(u64::MAX),
             warns_of_transactions: is_unspecified && !marks_transactions,
@@ -121,7 +105,7 @@ impl<W: io::Write> Printer<W> {
             out,
             topic: String::new(),
             style: Style::Values,
-            until: Until::default(),
+            until_offset: None,
             selector: Selector::default(),
             left,
             progress: Progress::new(true),
@@ -134,7 +118,7 @@ impl<W: io::Write> Printer<W> {
 
     /// Stops before this offset from now on.
     pub(super) fn stop_at(&mut self, offset: Option<i64>) {
-        self.until.offset = offset;
+        self.until_offset = offset;
     }
 
     /// With `--current`, whether a record or tombstone of the key was found in a partition.
@@ -187,7 +171,7 @@ impl<W: io::Write> Printer<W> {
                 if record.offset < from {
                     continue;
                 }
-                let is_finished = self.until.is_reached(&record);
+                let is_finished = self.until_offset.is_some_and(|until| record.offset >= until);
                 if is_finished || self.left == 0 || self.interrupt.is_cancelled() {
                     out.flush()?;
                     return Ok(Printed { next: record.offset, is_finished, has_missed });
@@ -219,7 +203,7 @@ impl<W: io::Write> Printer<W> {
             }
         }
         out.flush()?;
-        let is_finished = self.until.offset.is_some_and(|offset| next >= offset);
+        let is_finished = self.until_offset.is_some_and(|offset| next >= offset);
         Ok(Printed { next, is_finished, has_missed })
     }
 
@@ -317,17 +301,13 @@ pub(super) mod tests {
 
     #[tokio::test]
     async fn a_partition_ends_at_the_first_record_that_is_not_wanted() {
-        for (until, text, is_finished) in [
-            (Until { offset: Some(11), timestamp: None }, "a\n", true),
-            (Until { offset: Some(13), timestamp: None }, "a\nb\nc\n", true),
-            (Until { offset: Some(14), timestamp: None }, "a\nb\nc\n", false),
-            (Until { offset: None, timestamp: Some(0) }, "", true),
-            (Until { offset: None, timestamp: Some(1) }, "a\nb\nc\n", false),
-        ] {
-            let mut printer = Printer { until, ..printer(9) };
+        for (until, text, is_finished) in
+            [(11, "a\n", true), (13, "a\nb\nc\n", true), (14, "a\nb\nc\n", false)]
+        {
+            let mut printer = Printer { until_offset: Some(until), ..printer(9) };
             let printed = printer.print(0, 10, &three_records(10)).await.unwrap();
             assert_eq!(String::from_utf8(printer.out).unwrap(), text);
-            assert_eq!(printed.is_finished, is_finished, "{:?}", printer.until);
+            assert_eq!(printed.is_finished, is_finished, "{until}");
         }
     }
 
