@@ -25,7 +25,7 @@ use self::dry_run::DryRun;
 use self::reading::Reading;
 use self::sender::Sender;
 use super::answer::check_partition;
-use super::arguments::{Input, Produce};
+use super::arguments::Produce;
 use super::configs::topic_value;
 use super::expiry::Expiry;
 use super::output::{self, note};
@@ -60,9 +60,7 @@ async fn produce(arguments: &Produce) -> Result<ExitCode> {
     let limit = topic_value(&client, topic, "max.message.bytes").await.ok().flatten();
     let limit = limit.and_then(|text| text.parse().ok());
     let batch_bytes = limit.unwrap_or(SMALL_BATCH_BYTES);
-    let has_timestamps =
-        matches!(arguments.input, Input::Json | Input::Kcat) || arguments.timestamp_field.is_some();
-    let expiry = Expiry::of(&client, topic, has_timestamps).await?;
+    let expiry = Expiry::of(&client, arguments).await?;
     if expiry.replaces_times {
         check_replaced_times(arguments)?;
     }
@@ -140,7 +138,7 @@ fn report(arguments: &Produce, sender: Sender<'_>, ended: Result<ExitCode>) -> R
     if let Ok(code) = &ended {
         note(format!("{}{written}", if *code == ExitCode::SUCCESS { "" } else { "interrupted: " }));
     }
-    tally.expiry.warn(topic, &arguments.bootstrap.suggested());
+    tally.expiry.note_expired(topic);
     if tally.left_out > 0 {
         note(format!("{} records of aborted or open transactions were left out", tally.left_out));
     }

@@ -27,7 +27,7 @@ use std::io::Read;
 
 use anyhow::{Result, ensure};
 
-pub use self::csv::{CellType, CsvOptions, DecimalMark, Quoting};
+pub use self::csv::{CellType, CsvOptions, DecimalMark, Quoting, Spaces};
 pub use self::dates::DateOrder;
 pub use self::fields::Fields;
 pub use self::source::{Encoding, encoding};

@@ -66,6 +66,11 @@ fn csv() -> Format {
     Format::Csv(Fields::default(), CsvOptions::default())
 }
 
+/// The key's name shows that the row which has it is the header.
+fn keyed(name: &str) -> Format {
+    Format::Csv(Fields { key: Some(name.into()), ..Fields::default() }, CsvOptions::default())
+}
+
 fn json() -> Format {
     Format::JsonValues(Fields::default())
 }
@@ -106,7 +111,7 @@ fn each_format_reads_a_file_however_it_was_saved() {
         (Format::Kcat, "{\"ts\":5,\"headers\":[\"h\",null],\"key\":null,\"payload\":\"ü\"}\n", 1),
         (json(), "[\n {\"a\": 1.10,\n  \"b\": \"ü \\\" x\"},\n -1e5, true\n]\n", 3),
         (json(), "{\"a\":1}\n\n{\n \"a\": [2]\n}\n12345", 3),
-        (csv(), "Sales;\n\nname;note\n\"Jörg\";\"two; words\"\n;\nb;\n", 2),
+        (keyed("name"), "Sales;\n\nname;note\n\"Jörg\";\"two; words\"\n;\nb;\n", 2),
     ] {
         let expected = collect(text.as_bytes(), usize::MAX, &format).unwrap().records;
         assert_eq!(expected.len(), count, "{text}");
@@ -199,7 +204,7 @@ fn csv_is_read_as_spreadsheets_save_it() {
     ] {
         assert_eq!(values(input, &csv()), expected, "{input}");
     }
-    assert_eq!(values("name\nBob\nSmith; J\nAnn", &csv()).len(), 3);
+    assert_eq!(values("name\nBob\nSmith; J\nAnn", &keyed("name")).len(), 3);
     assert_eq!(values(",n\n0,1", &csv()), [r#"{"column_1":"0","n":"1"}"#]);
     assert_eq!(values("a,b\n1\n2\n3\n", &csv())[2], r#"{"a":"3","b":""}"#);
 }
@@ -289,6 +294,6 @@ proptest! {
         let lines = rows.iter().map(|[a, b]| format!("{}{delimiter}{}\n", quoted(a), quoted(b)));
         let expected = rows.iter().map(|[a, b]| serde_json::json!({ "a": a, "b": b }).to_string());
         let file = format!("a{delimiter}b\n{}", lines.collect::<String>());
-        prop_assert_eq!(values(file, &csv()), expected.collect::<Vec<_>>());
+        prop_assert_eq!(values(file, &keyed("a")), expected.collect::<Vec<_>>());
     }
 }

@@ -60,6 +60,7 @@ pub(super) fn formats(dir: &Path) -> Result<()> {
     )?;
     dialect(&shell, dir)?;
     doubts(&shell, dir)?;
+    by_hand(&shell, dir)?;
     typing(&shell, dir)?;
     broker.stop()
 }
@@ -83,6 +84,18 @@ fn dialect(shell: &Shell, dir: &Path) -> Result<()> {
     shell.expect("consume costs --decode --format '%k %s'", r#"5" {"day":20811,"sum":12000}"#)
 }
 
+fn by_hand(shell: &Shell, dir: &Path) -> Result<()> {
+    shell.run("topic create orders")?;
+    fs::write(dir.join("bare.csv"), "1, ann\n")?;
+    fs::write(dir.join("typed.csv"), "id, customer\n2, bob\n")?;
+    shell.refuses("produce orders --input csv bare.csv", "--no-header")?;
+    let load = "produce orders --input csv --key-field customer";
+    shell.refuses(&format!("{load} --columns id,customer bare.csv"), "--spaces trim")?;
+    shell.run(&format!("{load} -p 0 --columns id,customer --spaces trim bare.csv"))?;
+    shell.run(&format!("{load} -p 0 typed.csv"))?;
+    shell.expect("consume orders --format [%k]", "[ann][bob]")
+}
+
 /// What only the schema, the topic or another file reveals.
 fn doubts(shell: &Shell, dir: &Path) -> Result<()> {
     shell.run("topic create parts -c message.timestamp.type=LogAppendTime")?;
@@ -94,7 +107,7 @@ fn doubts(shell: &Shell, dir: &Path) -> Result<()> {
     fs::write(dir.join("part.avsc"), schema)?;
     shell.run("schema register parts-value part.avsc")?;
     fs::write(dir.join("xaa"), "day,id,note,count\n20261224,,,5.0\n")?;
-    fs::write(dir.join("xab"), "a,b,c,d\n")?;
+    fs::write(dir.join("xab"), "a,b,c,d\n1,2,3,4\n")?;
     let load = "produce parts xaa --input csv --schema parts-value --timestamp-field day";
     shell.refuses(&format!("{load} --ignore-columns day"), "CreateTime")?;
     let warned = shell.command(load)?.finish()?.succeeded()?.stderr;

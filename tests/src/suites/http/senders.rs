@@ -71,8 +71,8 @@ fn seconds(api: &Api, broker: &Broker) -> Result<()> {
         ensure!(read.len() == count, "from .{fraction}: {read:?}");
     }
     let produce = strandline("produce weekly --input json -b")?.arg(broker.bootstrap());
-    let printed = produce.input(line.to_string()).finish()?.succeeded()?.all();
-    ensure!(printed.contains("looks like seconds"), "{printed}");
+    let ended = produce.input(line.to_string()).finish()?;
+    ensure!(!ended.is_success() && ended.stderr.contains("looks like seconds"), "{}", ended.all());
     Ok(())
 }
 

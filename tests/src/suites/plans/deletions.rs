@@ -24,7 +24,7 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
     run.check("a preview equals the deletion, and the notice undoes it", shortened(&site));
     run.check("a terminal is asked, and a script is not", asks(&site));
 
-    run.check("an import says what retention deletes", import(&site));
+    run.check("an import refuses what retention would delete", import(&site));
     run.check("a protected topic refuses every deletion", protected(&site));
     run.check("defaults do not reach a protected topic", defaults(&site));
     run.check("apply keeps protections, administrators and suspensions", apply(&site));
@@ -185,11 +185,20 @@ fn unconfirmed(site: &Site) -> Result<()> {
 
 fn import(site: &Site) -> Result<()> {
     owner(site, "topic create imported -p 1 --set retention.ms=7d")?;
-    let (recent, old) = (write(site, "imported", 0..5)?, write(site, "imported", 5..12)?);
-    ensure!(
-        !recent.contains("warning") && old.contains("of them are older than the 7days"),
-        "{recent}{old}"
-    );
+    write(site, "imported", 0..5)?;
+    let old = json!({ "value": "x", "timestamp": now() - 8 * DAY_MS }).to_string();
+    let produce = |flags: &str| {
+        anyhow::Ok(
+            site.client(OWNER, &format!("produce imported --input json{flags}"))?
+                .input(old.clone()),
+        )
+    };
+    for flags in ["", " --dry-run"] {
+        refuses(produce(flags)?, "line 1: the record is older than the 7days")?;
+    }
+    ensure!(count(site, "imported")? == 5, "a refused record was written");
+    let result = produce(" --allow-expired --output json")?.output()?;
+    ensure!(serde_json::from_str::<Value>(&result)?["expired"] == 1, "{result}");
     Ok(())
 }
 

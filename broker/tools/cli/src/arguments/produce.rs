@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use strandline_input::{DateOrder, DecimalMark};
+use strandline_input::{DateOrder, DecimalMark, Spaces};
 use strandline_protocol::compression::Codec;
 
 use super::{Acks, Bootstrap, Encoding, Output, codec};
@@ -45,6 +45,10 @@ pub(crate) struct Produce {
     /// [default: dmy if they have dots]
     #[arg(long, value_name = "ORDER", value_parser = date_order)]
     pub(crate) date_order: Option<DateOrder>,
+    /// Also write records that are older than the topic's retention.ms, although retention soon
+    /// deletes them
+    #[arg(long)]
+    pub(crate) allow_expired: bool,
     /// Check the whole input and show its first records, but write nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -85,6 +89,10 @@ pub(crate) struct CsvFlags {
     /// Read quotes as ordinary text
     #[arg(long, conflicts_with = "escape")]
     pub(crate) no_quotes: bool,
+    /// What happens to spaces around cells: trim or keep [default: trim if the header has a space
+    /// after each delimiter]
+    #[arg(long, value_name = "WHAT", value_parser = spaces)]
+    pub(crate) spaces: Option<Spaces>,
     /// The decimal mark in the numbers of --schema: . or , [default: detected]
     #[arg(long, value_name = "CHARACTER", value_parser = decimal_mark, requires = "schema")]
     pub(crate) decimal_mark: Option<DecimalMark>,
@@ -137,6 +145,14 @@ fn escape(text: &str) -> Result<u8, &'static str> {
     match strandline_input::unescaped(text)[..] {
         [byte] if byte.is_ascii_punctuation() => Ok(byte),
         _ => Err("expected one punctuation character, such as \" or \\"),
+    }
+}
+
+fn spaces(text: &str) -> Result<Spaces, &'static str> {
+    match text {
+        "trim" => Ok(Spaces::Trim),
+        "keep" => Ok(Spaces::Keep),
+        _ => Err("expected trim or keep"),
     }
 }
 

@@ -51,6 +51,8 @@ pub(super) struct Batcher {
     /// What messages about the current input begin with.
     pub(super) input_name: String,
     topic: String,
+    /// The command that changes the topic's configs, for advice.
+    alter: String,
     partitions: usize,
     partition: Option<i32>,
     key: Option<Vec<u8>>,
@@ -86,6 +88,11 @@ impl Batcher {
         Ok(Self {
             input_name: String::new(),
             topic: arguments.topic.clone(),
+            alter: format!(
+                "strandline topic{} alter {}",
+                arguments.bootstrap.suggested(),
+                arguments.topic
+            ),
             partitions,
             partition: arguments.partition,
             key: arguments.key.clone().map(String::into_bytes),
@@ -114,8 +121,8 @@ impl Batcher {
         }
         let line = record.line;
         if let Some(timestamp) = record.timestamp {
-            let ahead_ms = timestamp.saturating_sub(self.clock.unix_millis());
-            self.round.expiry.check_ahead(ahead_ms).with_context(|| format!("line {line}"))?;
+            let checked = self.round.expiry.check(timestamp, self.clock.unix_millis(), &self.alter);
+            checked.with_context(|| format!("line {line}"))?;
         }
         record.key = self.key.clone().map(Bytes::Owned).or(record.key);
         record.value.take_if(|value| self.tombstones && value.is_empty());
@@ -160,7 +167,6 @@ impl Batcher {
             self.round.shown.push(shown);
         }
         self.round_bytes += bytes;
-        self.round.expiry.add(timestamp);
         if bytes > self.batch_bytes {
             // It goes alone, so that a refusal names its line.
             self.send()?;

@@ -66,10 +66,7 @@ impl DryRun {
         );
         ended.with_context(|| summary.clone())?;
         note(summary);
-        if expired > 0 {
-            note(format!("warning: {expired} of them are older than the retention.ms of {topic}"));
-        }
-        expiry.warn_of_seconds();
+        expiry.note_expired(topic);
         if left_out > 0 {
             note(format!("{left_out} records of aborted or open transactions would be left out"));
         }

@@ -126,6 +126,7 @@ fn csv_options(Produce { csv, .. }: &Produce) -> CsvOptions {
     CsvOptions {
         delimiter: csv.delimiter,
         quoting: if csv.no_quotes { Some(Quoting::Off) } else { csv.escape.map(Quoting::Escape) },
+        spaces: csv.spaces,
         decimal_mark: csv.decimal_mark,
         null: csv.null.clone(),
         header_line: csv.header_line,

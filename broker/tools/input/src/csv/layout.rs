@@ -2,7 +2,7 @@
 
 use super::CsvOptions;
 use super::header::{self, Header};
-use super::rows::{Dialect, Quoting, Row, Rows};
+use super::rows::{Dialect, Quoting, Row, Rows, Spaces};
 use super::sample::{End, Sample};
 
 /// Of equally good ones, the last is taken.
@@ -33,8 +33,24 @@ struct Score {
     matches_all: bool,
 }
 
-/// Takes the delimiter with which most rows match a header. Without one, there is one column.
+/// A header with a space after each delimiter shows that a person has typed the file. The search is
+/// then repeated, because a quote can follow such a space.
 pub(super) fn find(sample: &Sample, options: &CsvOptions) -> Layout {
+    let layout = best(sample, options);
+    if options.spaces.is_some() || !options.has_header() {
+        return layout;
+    }
+    let mut rows = Rows::new(layout.dialect);
+    let is_typed = |row: &Row| row.width > 1 && (1..row.width).all(|at| row.is_padded(at));
+    let mut table = sample.lines.iter().skip_while(|line| line.number < layout.first_line);
+    match table.find_map(|line| rows.push(line).map(is_typed)) {
+        Some(true) => best(sample, &CsvOptions { spaces: Some(Spaces::Trim), ..options.clone() }),
+        _ => layout,
+    }
+}
+
+/// Takes the delimiter with which most rows match a header. Without one, there is one column.
+fn best(sample: &Sample, options: &CsvOptions) -> Layout {
     let given = options.delimiter.or(sample.declared);
     let candidates = given.as_ref().map_or(&DELIMITERS[..], std::slice::from_ref);
     let judged = candidates.iter().filter_map(|delimiter| judge(sample, options, *delimiter));
@@ -86,8 +102,9 @@ fn judge(sample: &Sample, options: &CsvOptions, delimiter: u8) -> Option<(Score,
 
 /// The rows of the whole sample. A backslash escapes quotes only if they are invalid otherwise.
 fn split(sample: &Sample, options: &CsvOptions, delimiter: u8) -> (Layout, Vec<Row>) {
+    let spaces = options.spaces.unwrap_or(Spaces::Keep);
     let parse = |quoting| {
-        let mut reader = Rows::new(Dialect { delimiter, quoting });
+        let mut reader = Rows::new(Dialect { delimiter, quoting, spaces });
         let rows = reader.push_all(&sample.lines);
         let is_unclosed = sample.end == End::Input && reader.open().is_some();
         let is_valid =
@@ -105,7 +122,7 @@ fn split(sample: &Sample, options: &CsvOptions, delimiter: u8) -> (Layout, Vec<R
             rows = escaped;
         }
     }
-    let dialect = Dialect { delimiter, quoting };
+    let dialect = Dialect { delimiter, quoting, spaces };
     (
         Layout {
             dialect,

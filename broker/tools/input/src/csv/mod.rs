@@ -22,7 +22,7 @@ use anyhow::{Result, bail};
 pub use self::columns::CellType;
 use self::layout::Layout;
 pub use self::numbers::DecimalMark;
-pub use self::rows::Quoting;
+pub use self::rows::{Quoting, Spaces};
 use self::rows::{Row, Rows};
 use self::sample::{End, Sample};
 use self::table::{Table, quote_advice};
@@ -36,6 +36,7 @@ pub struct CsvOptions {
     /// An ASCII character.
     pub delimiter: Option<u8>,
     pub quoting: Option<Quoting>,
+    pub spaces: Option<Spaces>,
     pub decimal_mark: Option<DecimalMark>,
     /// A cell with this text and without quotes is null.
     pub null: Option<String>,
@@ -88,6 +89,7 @@ pub(crate) fn read(
     let mut table = Table::new(layout, first, sampled, fields, options)?;
     sink.note(report::decisions(&table));
     report::header_doubts(&table, &sample, first, under, sink)?;
+    table.check_spaces(sampled)?;
     if options.has_header() {
         sink.header(&first.trimmed().collect::<Vec<_>>());
     }

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use super::header::{filled, names_values, resembles_record};
 use super::layout::Layout;
-use super::rows::{Quoting, Row};
+use super::rows::{Quoting, Row, Spaces};
 use super::sample::{End, Sample};
 use super::table::Table;
 use crate::Sink;
@@ -16,6 +16,7 @@ pub(super) fn decisions(table: &Table<'_>) -> String {
         Quoting::Escape(escape) => format!("--escape {}", quoted(escape)),
         Quoting::Off => "--no-quotes".to_owned(),
     });
+    flags.extend((layout.dialect.spaces == Spaces::Trim).then(|| "--spaces trim".to_owned()));
     flags.push(match options.has_header() {
         true => format!("--header-line {}", layout.first_line),
         false => "--no-header".to_owned(),
@@ -42,7 +43,7 @@ pub(super) fn delimiter_doubt(layout: &Layout, sink: &mut dyn Sink) {
     }
 }
 
-/// Warns of what the sample leaves open about the header. `first` is the first row of the table.
+/// Reports what the sample leaves open about the header. `first` is the first row of the table.
 pub(super) fn header_doubts(
     table: &Table<'_>,
     sample: &Sample,
@@ -62,7 +63,7 @@ pub(super) fn header_doubts(
         ));
     }
     // Programs write no space after a delimiter, but people do after a comma.
-    if has_title && first.cell(1).starts_with(' ') {
+    if has_title && (first.is_padded(1) || layout.dialect.spaces == Spaces::Trim) {
         sink.warn(format!(
             "if the file has only one column, and {} is part of its text, pass a --delimiter that \
              does not occur in it",
@@ -76,7 +77,7 @@ pub(super) fn header_doubts(
         ));
     }
     if options.detects_header() {
-        record_doubts(table, first, under, renamed.is_some(), sink)?;
+        record_doubts(table, first, under, sink)?;
     } else if !options.has_header() && !options.no_header {
         let mut names = options.columns.iter().zip(first.trimmed());
         if names.all(|(name, cell)| name.eq_ignore_ascii_case(cell)) || names_values(first, under) {
@@ -97,33 +98,19 @@ pub(super) fn header_doubts(
     Ok(())
 }
 
-/// Warns unless something shows that `first`, which was taken as the header, is not a record.
-fn record_doubts(
-    table: &Table<'_>,
-    first: &Row,
-    under: &[Row],
-    has_repeated_names: bool,
-    sink: &mut dyn Sink,
-) -> Result<()> {
+/// Fails unless something shows that `first`, which was taken as the header, is not a record.
+fn record_doubts(table: &Table<'_>, first: &Row, under: &[Row], sink: &mut dyn Sink) -> Result<()> {
     let line = first.line;
-    let skip = if line > 1 { format!(", and --skip-lines {}", line - 1) } else { String::new() };
-    let advice = format!("if it is one, pass --columns NAME,... or --no-header{skip}");
-    if resembles_record(first, under) {
-        ensure!(
-            !has_repeated_names,
-            "line {line} has repeated cells and looks like a record; {advice}, and otherwise --header-line {line}"
-        );
-        sink.warn(format!(
-            "line {line} is taken as the header, but it looks like a record; {advice}"
-        ));
-        return Ok(());
-    }
-    if !names_values(first, under) && !table.has_expected_names() {
-        sink.warn(format!(
-            "line {line} is taken as the header, but nothing tells it from a record; {advice}, and \
-             otherwise --header-line {line}"
-        ));
-    }
+    let skip = if line > 1 { format!(" with --skip-lines {}", line - 1) } else { String::new() };
+    let advice = format!(
+        "if it is the header, pass --header-line {line}, and otherwise --columns NAME,... or \
+         --no-header{skip}"
+    );
+    ensure!(!resembles_record(first, under), "line {line} looks like a record; {advice}");
+    ensure!(
+        names_values(first, under) || table.has_expected_names(),
+        "nothing tells line {line} from a record; {advice}"
+    );
     if under.iter().any(|row| (filled(first) + 1..=first.len()).contains(&filled(row))) {
         sink.warn(format!(
             "the header in line {line} has no name for some columns; see --header-line and --columns"

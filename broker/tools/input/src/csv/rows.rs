@@ -19,11 +19,21 @@ impl Quoting {
     pub(super) const BACKSLASH: Self = Self::Escape(b'\\');
 }
 
+/// What happens to the spaces around a cell. Those within its quotes always stay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Spaces {
+    /// They belong to the cell, as in RFC 4180.
+    Keep,
+    /// They are left out, as people mean them who type `a, b`.
+    Trim,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Dialect {
     /// An ASCII character.
     pub(super) delimiter: u8,
     pub(super) quoting: Quoting,
+    pub(super) spaces: Spaces,
 }
 
 #[derive(Debug, Default, Clone)]
@@ -67,6 +77,11 @@ impl Row {
 
     pub(super) fn is_quoted(&self, at: usize) -> bool {
         self.quoted.binary_search(&at).is_ok()
+    }
+
+    /// Whether a space that no quote protects begins the cell.
+    pub(super) fn is_padded(&self, at: usize) -> bool {
+        self.cell(at).starts_with(' ') && !self.is_quoted(at)
     }
 
     pub(super) fn cells_with_backslash(&self) -> impl Iterator<Item = usize> {
@@ -146,7 +161,11 @@ impl Rows {
             row.has_backslash = false;
         }
         let mut rest = &*line.text;
+        let trims = self.dialect.spaces == Spaces::Trim;
         loop {
+            if trims && !self.is_open {
+                rest = rest.trim_start_matches(' ');
+            }
             let mut was_quoted = false;
             if let Quoting::Escape(escape) = self.dialect.quoting
                 && let Some(inside) = if self.is_open { Some(rest) } else { rest.strip_prefix('"') }
@@ -159,6 +178,7 @@ impl Rows {
             }
             let end = memchr::memchr(self.dialect.delimiter, rest.as_bytes());
             let plain = &rest[..end.unwrap_or(rest.len())];
+            let plain = if trims { plain.trim_end_matches(' ') } else { plain };
             row.has_stray_quote |= was_quoted && plain.bytes().any(|byte| byte != b' ');
             row.text.push_str(plain);
             row.ends.push(row.text.len());

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use super::columns::{CellType, Columns};
 use super::layout::Layout;
 use super::numbers::{Numbers, to_integer};
-use super::rows::{Quoting, Row};
+use super::rows::{Quoting, Row, Spaces};
 use super::{CsvOptions, times};
 use crate::doubts::{Doubt, Doubts};
 use crate::{Fields, Record, Sink};
@@ -69,6 +69,35 @@ impl<'a> Table<'a> {
         self.key_column.or(self.timestamp_column).is_some()
             || !self.options.ignored.is_empty()
             || self.columns.all[..self.columns.width].iter().all(|column| column.kind.is_some())
+    }
+
+    /// Refuses a column of text in which most cells begin with a space, unless the header or the
+    /// user has said what such spaces mean. Numbers and dates are trimmed anyway.
+    pub(super) fn check_spaces(&self, records: &[Row]) -> Result<()> {
+        if self.options.spaces.is_some() || self.layout.dialect.spaces == Spaces::Trim {
+            return Ok(());
+        }
+        for (at, column) in self.columns.all.iter().enumerate().skip(1) {
+            let is_text = column.kind.is_none_or(|kind| {
+                matches!(kind, CellType::Text | CellType::OptionalText | CellType::Symbol)
+            });
+            let is_used = !column.is_ignored || self.key_column == Some(at);
+            let filled = records.iter().filter(|row| !row.cell(at).trim().is_empty());
+            let mut padded = filled.clone().filter(|row| row.is_padded(at));
+            if is_text
+                && is_used
+                && 2 * padded.clone().count() > filled.count()
+                && let Some(row) = padded.next()
+            {
+                bail!(
+                    "line {}: the cells of `{}` begin with a space; pass --spaces trim to leave out \
+                     the spaces around cells, or --spaces keep if they belong to the text",
+                    row.line,
+                    column.name
+                );
+            }
+        }
+        Ok(())
     }
 
     /// `sink` gets only the warnings.

@@ -183,6 +183,7 @@ impl File {
                     options.quoting = Some(Quoting::Escape(b'\\'))
                 }
                 "--escape" => options.quoting = Some(Quoting::Escape(b'"')),
+                "--spaces" => options.spaces = Some(Spaces::Keep),
                 "--decimal-mark" if is_german => options.decimal_mark = Some(DecimalMark::Comma),
                 "--decimal-mark" => options.decimal_mark = Some(DecimalMark::Point),
                 "--date-order" if !is_german => fields.date_order = Some(DateOrder::MonthFirst),

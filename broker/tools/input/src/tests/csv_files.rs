@@ -95,21 +95,22 @@ fn quotes_and_line_breaks_in_cells_are_kept() {
 fn a_preamble_is_left_out() {
     let comments = "# Free to use, copy, and share, with credit\n#\n".repeat(150);
     for (input, expected) in [
-        (
-            "\"Source\",\"Office\",\n\n\"Updated\",\"2026-12-24\",\n\n\"land\",\"1960\",\"1961\",\n\"PE\",\"\",\"7\",\n",
-            r#"{"land":"PE","1960":"","1961":"7"}"#,
-        ),
-        (&format!("{comments}year,mean\n1959,315.98"), r#"{"year":"1959","mean":"315.98"}"#),
+        (&*format!("{comments}year,mean\n1959,315.98"), r#"{"year":"1959","mean":"315.98"}"#),
         (
             "Land, May\nUnits: K\nMissing: -999\nyear,mean\n1880,-0.1",
             r#"{"year":"1880","mean":"-0.1"}"#,
         ),
         ("Sales;Q4;\na;b;c\nx;y;1,5", r#"{"a":"x","b":"y","c":"1,5"}"#),
-        ("Sales,,Q4\n,,\na,b,c\nx,y,z", r#"{"a":"x","b":"y","c":"z"}"#),
     ] {
         assert_eq!(values(input, &csv()), [expected]);
         assert!(warnings(input, &csv()).contains("left out as a title"), "{input}");
     }
+    let input = "Sales,,Q4\n,,\na,b,c\nx,y,z";
+    assert_eq!(values(input, &keyed("a")), [r#"{"a":"x","b":"y","c":"z"}"#]);
+    let years = "\"Source\",\"Office\",\n\n\"Updated\",\"2026-12-24\",\n\n\"land\",\"1960\",\"1961\",\n\"PE\",\"\",\"7\",\n";
+    assert!(error(years, &csv()).contains("--header-line 5"));
+    let confirmed = with(CsvOptions { header_line: Some(5), ..CsvOptions::default() });
+    assert_eq!(values(years, &confirmed), [r#"{"land":"PE","1960":"","1961":"7"}"#]);
     let notes = collect(b"Sales\na\tb\n1\t2", 9, &csv()).unwrap().notes;
     assert_eq!(
         notes,
@@ -121,22 +122,19 @@ fn a_preamble_is_left_out() {
 
 #[test]
 fn rows_that_may_be_records_are_not_left_out() {
-    for (input, count, flag) in [
-        ("time,heat\ns,K\n1,2", 2, "--header-line 2"),
-        ("item,count\n\ntea,unknown\nrice,3", 2, "--header-line 3"),
-        ("A-1,tea,2026-01-02\nA-2,rice,2026-01-03", 1, "--columns"),
-        ("1,\n2,\n3,\n4,t\n5,f", 4, "--columns"),
-        ("tea,t\nrice,t", 1, "--columns"),
-        ("a,b;c\nx,y;z", 1, "--delimiter ','"),
-        ("a;b\nx;1,5\ny;2,5", 2, ""),
-        ("# a,b\nx,y\nz,w", 2, "--no-header"),
-        (",a\nx,NA\ny,1", 2, ""),
-    ] {
-        assert_eq!(values(input, &csv()).len(), count, "{input}");
-        let said = warnings(input, &csv());
-        assert!(said.contains(flag) && said.is_empty() == flag.is_empty(), "{input}: {said}");
+    for input in ["a;b\nx;1,5\ny;2,5", ",a\nx,NA\ny,1"] {
+        assert_eq!((values(input, &csv()).len(), &*warnings(input, &csv())), (2, ""), "{input}");
     }
     for (input, flag) in [
+        ("time,heat\ns,K\n1,2", "--header-line 2"),
+        ("item,count\n\ntea,unknown\nrice,3", "--header-line 3"),
+        ("7,tea,2.50\n8,kelp,4.00", "--no-header"),
+        ("A-1,tea,2026-01-02\nA-2,rice,2026-01-03", "--columns"),
+        ("1,\n2,\n3,\n4,t\n5,f", "--columns"),
+        ("tea,t\nrice,t", "--columns"),
+        ("a,b;c\nx,y;z", "--delimiter ','"),
+        ("# a,b\nx,y\nz,w", "--no-header"),
+        ("name\nSmith, John\nDoe, Jane", "--delimiter"),
         ("a,b\nx,y\np,q,r\ns,t,u", "--header-line 3"),
         ("a,b\nx,1\ny,2\n\nc,d,e\n1,2,3", "--header-line 5"),
         ("1,1\n2,3", "--no-header"),
@@ -146,24 +144,52 @@ fn rows_that_may_be_records_are_not_left_out() {
 }
 
 #[test]
-fn a_first_row_of_text_gets_a_warning_unless_it_is_known_to_be_the_header() {
+fn a_first_row_of_text_is_refused_unless_it_is_known_to_be_the_header() {
     for input in ["Ann,Oslo\nBob,Rome", "Ann\nBob", "Ann,Oslo", "Ann,NA\nBob,7"] {
-        assert_eq!(values(input, &csv()).len(), input.lines().count() - 1, "{input}");
-        let said = warnings(input, &csv());
+        let (count, said) = refusal(input, &csv());
         assert!(
-            said.contains("--no-header") && said.contains("--header-line 1"),
+            count == 0 && said.contains("--no-header") && said.contains("--header-line 1"),
             "{input}: {said}"
         );
     }
-    assert!(warnings("a,Oslo\nb,Rome", &with(typed(CellType::Text))).contains("--no-header"));
+    assert!(error("a,Oslo\nb,Rome", &with(typed(CellType::Text))).contains("--no-header"));
     for format in [
         with(CsvOptions { header_line: Some(1), ..CsvOptions::default() }),
         with(typed(CellType::Text)),
-        Format::Csv(Fields { key: Some("a".into()), ..Fields::default() }, CsvOptions::default()),
+        keyed("a"),
     ] {
         assert_eq!(values("a,b\nAnn,Oslo", &format), [r#"{"a":"Ann","b":"Oslo"}"#]);
         assert_eq!(warnings("a,b\nAnn,Oslo", &format), "");
     }
+}
+
+#[test]
+fn a_file_with_a_space_after_each_delimiter_is_read_like_a_clean_one() {
+    let records = |input: &str| collect(input.as_bytes(), 9, &keyed("name")).unwrap().records;
+    let clean = records("id,name,note\n1,ann,\"tea, green\"\n2,bob,\n3,\" eve \",x");
+    for input in [
+        "id, name, note\n1, ann, \"tea, green\"\n2, bob, \n3, \" eve \", x",
+        "\"id\"; \"name\"; \"note\"\n1; \"ann\"; tea, green\n2;bob;\n3; \" eve \"; x",
+        "id | name | note\n 1 | ann  | tea, green \n 2 | bob  |\n 3 | \" eve \" | x",
+    ] {
+        assert_eq!(records(input), clean, "{input}");
+    }
+    assert!(collect(b"a, b\n1, 2", 9, &csv()).unwrap().notes[0].contains("--spaces trim"));
+}
+
+#[test]
+fn spaces_that_the_header_does_not_explain_need_a_flag() {
+    let named = CsvOptions { columns: vec!["a".into(), "b".into()], ..CsvOptions::default() };
+    for (input, options) in [("a,b\n1, ann", CsvOptions::default()), ("1, ann", named)] {
+        let refused = refusal(input, &with(options.clone()));
+        assert!(matches!(refused, (0, said) if said.contains("--spaces trim")), "{input}");
+        for (spaces, name) in [(Spaces::Trim, "ann"), (Spaces::Keep, " ann")] {
+            let format = with(CsvOptions { spaces: Some(spaces), ..options.clone() });
+            assert_eq!(values(input, &format), [format!(r#"{{"a":"1","b":"{name}"}}"#)]);
+        }
+    }
+    // A few such cells are data, and so are quoted ones.
+    assert_eq!(values("a,b\n1, x\n2,y\n3,\" z\"", &csv())[0], r#"{"a":"1","b":" x"}"#);
 }
 
 #[test]
@@ -278,14 +304,14 @@ fn rows_that_become_no_record_get_a_warning() {
         ("id\tn\n1\t\"Big\n2\tfoo\n3\tTV 5\"\n4\tx", "--no-quotes"),
         ("id,n\n1,\"two, or\nmore lines\"\n\n", ""),
         ("a,b\n1,2\n,\n3,4", "the last is line 3"),
-        ("n\na\n\"\"\n\nb", "the last is line 3"),
+        ("n\n1\n\"\"\n\n2", "the last is line 3"),
         (",\na,b\n1,2", ""),
-        ("name\nSmith, John\nDoe, Jane", "--delimiter"),
     ] {
         let said = warnings(input, &csv());
         assert!(said.contains(warning) && said.is_empty() == warning.is_empty(), "{input}: {said}");
     }
-    let tabs = with(CsvOptions { delimiter: Some(b'\t'), ..CsvOptions::default() });
+    let tabs =
+        with(CsvOptions { delimiter: Some(b'\t'), header_line: Some(1), ..CsvOptions::default() });
     assert_eq!(values("name\nSmith, John", &tabs), [r#"{"name":"Smith, John"}"#]);
 }
 
