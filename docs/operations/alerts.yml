@@ -196,7 +196,7 @@ groups:
           severity: warning
         annotations:
           summary: "The Iceberg table of {{ $labels.topic }} is more than an hour behind"
-          description: "After table.retention.wait, retention deletes records that the table lacks."
+          description: "Queries miss its newest records, and the topic's retention waits for it."
           runbook: docs/operations/runbook.md#strandlinetablebehind
       - alert: StrandlineTenantCloseToLimit # finding: tenant_limit
         expr: max by (tenant) (strandline_tenant_limit_used_ratio) >= 0.8

@@ -33,6 +33,12 @@ impl Topic {
         usize::try_from(partition).ok().and_then(|at| ends.get(at)).copied().unwrap_or(0)
     }
 
+    /// The offset of a partition below which `topic forget` has let compaction pass its table.
+    pub fn table_forgotten_end(&self, partition: i32) -> i64 {
+        let ends = self.table.as_ref().map_or(&[][..], |table| &table.forgotten_ends);
+        usize::try_from(partition).ok().and_then(|at| ends.get(at)).copied().unwrap_or(0)
+    }
+
     /// Grows with every unclean election.
     pub fn unclean_epochs(&self) -> i64 {
         self.partitions.iter().map(|of| i64::from(of.unclean_epoch) + 1).sum()
@@ -70,6 +76,7 @@ impl Topic {
             progress,
             schemas: table.schemas.clone(),
             acknowledged_commit: table.acknowledged_commit,
+            forgotten_ends: table.forgotten_ends.clone(),
             ..Default::default()
         })
     }

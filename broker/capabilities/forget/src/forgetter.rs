@@ -11,7 +11,7 @@ use strandline_admin_api::types::{Holder, HolderKind};
 use strandline_erasure::{DiskPasses, state_file};
 use strandline_log::compaction::record_below;
 use strandline_log::{Journal, PartitionLog};
-use strandline_metadata::Metadata;
+use strandline_metadata::{Metadata, level};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
 use strandline_settings::Settings;
@@ -61,6 +61,9 @@ pub(crate) struct Lag {
     pub(crate) clean_end: i64,
     /// What compaction waits for, if it needs more than time.
     pub(crate) obstacle: Option<Holder>,
+    /// If compaction waits for the topic's table: the offset up to which it has to pass it.
+    #[serde(default)]
+    pub(crate) held_end: Option<i64>,
 }
 
 impl Forgetter {
@@ -193,13 +196,15 @@ impl Forgetter {
         if clean_end >= goal {
             return None;
         }
+        let mut held_end = None;
         let obstacle = partitions.get(&tp).and_then(|replica| {
             replica.request_compaction(goal);
             // Until then, the pass that is due drops those records too.
             if compacted_end >= goal {
                 replica.request_clean_start();
             }
-            self.obstacle(&replica, goal)
+            held_end = replica.held_by_table(&self.parts.metadata, goal);
+            self.obstacle(&replica, goal, held_end.is_some())
         });
         if obstacle.is_none() {
             if seals {
@@ -207,7 +212,7 @@ impl Forgetter {
             }
             partitions.tier_waker().wake(tp);
         }
-        Some(Lag { partition: tp.partition, clean_end, obstacle })
+        Some(Lag { partition: tp.partition, clean_end, obstacle, held_end })
     }
 
     /// A follower would otherwise keep deleted records until the next check of retention. If this
@@ -222,10 +227,9 @@ impl Forgetter {
         }
     }
 
-    fn obstacle(&self, replica: &Partition, goal: i64) -> Option<Holder> {
+    fn obstacle(&self, replica: &Partition, goal: i64, is_held: bool) -> Option<Holder> {
         replica.leader_epoch()?;
-        let TopicPartition { topic_id, partition } = replica.topic_partition();
-        let topic = Arc::clone(self.parts.metadata.topology().topic(&topic_id)?);
+        let partition = replica.topic_partition().partition;
         let config = replica.topic().config();
         let sealed_end = replica.log().segments().last()?.base_offset;
         let lag_min_ms = i64::try_from(config.compaction_lag_min.as_millis()).unwrap_or(i64::MAX);
@@ -242,9 +246,8 @@ impl Forgetter {
             && self.stored_clean_end(replica.topic_partition()) < goal
         {
             (HolderKind::Compaction, "remote.log.copy.disable has paused its uploads")
-        } else if topic.wants_table()
-            && config.table.delays_compaction(topic.table_has_decoded())
-            && topic.table_end(partition) < goal
+        } else if is_held
+            && !level::allows(self.parts.metadata.topology().level, level::FORGET_PASSES_TABLES)
         {
             (HolderKind::Table, "the table has not read its newest records")
         } else {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use strandline_admin_api::types::{ForgetValues, Forgotten, Holder, HolderKind};
 use strandline_admin_api::{Code, Reporter, Result};
+use strandline_metadata::records::SetTableState;
 use strandline_metadata::{Topic, level};
 use strandline_metrics::topic_label;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -26,6 +27,9 @@ const OBSTACLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// After this time, a round continues without the compactions that are still running.
 const COMPACTION_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// A table that is working gets this long to read the records, which is two commits by default.
+const TABLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// While compaction has not finished, newer records are uploaded after these pauses.
 const SEALS: Backoff = Backoff::new(Duration::from_secs(2), COMPACTION_TIMEOUT);
@@ -223,6 +227,7 @@ impl Removal {
             let answers = self.forgetter.ask_all(self.topic_id, step).await;
             let lags: Vec<&Lag> =
                 answers.iter().flatten().flat_map(|answer| &answer.lags).collect();
+            self.pass_table(&lags, began.elapsed()).boxed().await?;
             let obstructed: HashSet<i32> =
                 lags.iter().filter(|lag| lag.obstacle.is_some()).map(|lag| lag.partition).collect();
             if lags.iter().any(|lag| !obstructed.contains(&lag.partition)) {
@@ -236,6 +241,35 @@ impl Removal {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Lets compaction pass a table that cannot read the records, or has had its time. The offsets
+    /// are stored first, so that the table's writer knows where it may have missed a record.
+    async fn pass_table(&self, lags: &[&Lag], waited: Duration) -> Result<()> {
+        let (metadata, topic) = (&self.forgetter.parts.metadata, self.topic()?);
+        let Some(table) = topic.table.as_deref() else { return Ok(()) };
+        let is_working = topic.wants_table() && table.problem.is_empty();
+        if (is_working && waited < TABLE_TIMEOUT)
+            || !level::allows(metadata.topology().level, level::FORGET_PASSES_TABLES)
+        {
+            return Ok(());
+        }
+        let mut state = table.clone();
+        for lag in lags {
+            let Some(end) = lag.held_end else { continue };
+            let (ends, at) = (&mut state.forgotten_ends, lag.partition.unsigned_abs() as usize);
+            ends.resize(ends.len().max(at + 1), 0);
+            ends[at] = ends[at].max(end);
+        }
+        if state != *table {
+            state.version += 1;
+            // After a failure the lags remain, and the next poll proposes it again.
+            if let Err(error) = metadata.propose(SetTableState { topic_id: topic.id, state }).await
+            {
+                tracing::debug!(%error, "cannot let compaction pass a table");
+            }
+        }
+        Ok(())
     }
 
     /// Adds the clones and the table, which the topic's compaction does not reach. Returns the

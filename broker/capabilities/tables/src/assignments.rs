@@ -23,9 +23,10 @@ impl Tables {
 
     pub(crate) fn config(&self, topic: &Topic) -> TableConfig {
         let mut config = self.parts.settings.topic(&topic.configs).table;
-        // An earlier level cannot store the config that overrides a refusal.
+        // An earlier level cannot store the configs that override a refusal.
         if !level::allows(self.parts.metadata.topology().level, level::EXACT_TABLE_REBUILDS) {
             config.rebuild = TableRebuild::Lossy;
+            config.allows_repeated_keys = true;
         }
         config
     }
@@ -71,6 +72,7 @@ impl Tables {
             retention,
             snapshot_retention,
             rebuilds_exactly: rebuild != TableRebuild::Lossy,
+            forgotten_ends: table.forgotten_ends.clone(),
             keeps_unchanged: level::allows(topology.level, level::UNCHANGED_VALUES),
             copies_states: level::allows(topology.level, level::TABLE_STATE_COPIES)
                 && self.external_catalog().is_some(),
@@ -105,6 +107,7 @@ fn definition(config: TableConfig) -> Option<Definition> {
         },
         is_upsert: config.is_upsert,
         has_topic_keys: config.has_topic_keys,
+        allows_repeated_keys: config.allows_repeated_keys,
         writes_deletes: config.writes_deletes,
         ignored_fields: config.ignored_fields,
         renamed_fields: config.renamed_fields,

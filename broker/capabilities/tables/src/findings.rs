@@ -49,9 +49,7 @@ fn findings(table: &Table, circumstances: Circumstances<'_>) -> Vec<HealthFindin
     };
     let affects = match delays_compaction {
         true => "Queries miss its newest records, and the topic's compaction waits for it.",
-        false => {
-            "Queries miss its newest records, and the topic's retention waits for it, up to table.retention.wait."
-        }
+        false => "Queries miss its newest records, and the topic's retention waits for it.",
     };
     let late = remedy.map(|remedy| HealthFinding {
         cause: table.problem.clone(),

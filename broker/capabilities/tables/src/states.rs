@@ -182,7 +182,8 @@ impl Tables {
 state.is_tenants_problem = level::allows(topology.level, level::TABLE_DIFFERENCES)
                     && report.problem.as_ref().is_some_and(|problem| problem.is_tenants);
             }
-            let refresh = REFRESH_INTERVAL_MAX.min(self.config(topic).retention_wait / 4);
+            let wait = self.config(topic).retention_wait.unwrap_or(Duration::MAX);
+            let refresh = REFRESH_INTERVAL_MAX.min(wait / 4);
             if let Some(complete_ms) = report.complete_ms
                 && (is_news
                     || state.complete_ms < state.following_since_ms

@@ -723,10 +723,10 @@ settings! {
          uses a directory in its data directory." {
             validator: TIER_URL_RULE,
         };
-    TABLE_RETENTION_WAIT: Duration = BrokerStatic(Same) "table.retention.wait",
+    TABLE_RETENTION_WAIT: Option<Duration> = BrokerStatic(Same) "table.retention.wait",
         "How long retention keeps records for an Iceberg table that is behind. After that they are \
-         deleted, and the table counts the gap." {
-            default: Fallback::Text("86400000"),
+         deleted, and the table counts the gap. If not set: without a limit for records that go to \
+         the bucket, and one day for those that stay on the disks." {
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(1_000),
         };

@@ -69,6 +69,8 @@ pub struct TableConfig {
     pub is_upsert: bool,
     /// Whether a key identifies a row across partitions.
     pub has_topic_keys: bool,
+    /// Whether the scope `partition` was chosen, which accepts several rows for one key.
+    pub allows_repeated_keys: bool,
     /// Whether replaced rows are marked in delete files.
     pub writes_deletes: bool,
     /// The fields of decoded keys that do not identify a row.
@@ -95,8 +97,8 @@ pub struct TableConfig {
     pub retention: Option<Duration>,
     /// How long a snapshot stays readable after the next one.
     pub snapshot_retention: Duration,
-    /// How long the topic's retention waits for a table that is behind.
-    pub retention_wait: Duration,
+    /// How long the topic's retention waits for a table that is behind, if that is set.
+    pub retention_wait: Option<Duration>,
 }
 
 /// `table.upsert.rebuild`.
@@ -138,8 +140,8 @@ impl TableConfig {
     pub(super) fn new(settings: &Settings, values: &Values<'_>) -> Self {
         let is_debezium = values.get::<String>(&topic::TABLE_ENVELOPE) == "debezium";
         let is_upsert = is_debezium || values.get(&topic::TABLE_UPSERT);
-        let has_topic_keys =
-            is_debezium || values.get::<String>(&topic::TABLE_UPSERT_SCOPE) == "topic";
+        let scope = values.get(&topic::TABLE_UPSERT_SCOPE);
+        let has_topic_keys = is_debezium || scope.as_deref() == Some("topic");
         // A mirror can still do without delete files, for engines that cannot read them.
         let is_set = values.overrides.contains_key(topic::TABLE_UPSERT_DELETES.name);
         let renamed = values.get(&topic::TABLE_UPSERT_RENAMED_FIELDS);
@@ -156,6 +158,7 @@ impl TableConfig {
             partition_by: partition_by.ok().filter(|_| !is_upsert).unwrap_or_default(),
             is_upsert,
             has_topic_keys,
+            allows_repeated_keys: scope.as_deref() == Some("partition"),
             writes_deletes: (is_debezium && !is_set) || values.get(&topic::TABLE_UPSERT_DELETES),
             ignored_fields: values.get(&topic::TABLE_UPSERT_IGNORED_FIELDS),
             renamed_fields: renamed.iter().map(|field| names_of(field)).collect(),

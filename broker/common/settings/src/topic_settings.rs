@@ -506,11 +506,11 @@ settings! {
             default: Fallback::Text("false"),
             stored_data: "an existing table is blocked until it is dropped, or the change is undone.",
         };
-    TABLE_UPSERT_SCOPE: String = Topic "table.upsert.scope",
+    TABLE_UPSERT_SCOPE: Option<String> = Topic "table.upsert.scope",
         "Where a key identifies a row. With `partition`, its bytes do within one partition, as in \
          compaction. With `topic`, it does across partitions, and by its value if table.key.decode \
-         is set." {
-            default: Fallback::Text("partition"),
+         is set. If not set: as `partition`, but the table is blocked when a key could get a second \
+         row, as when partitions are added." {
             validator: Validator::OneOf(&["partition", "topic"]),
             stored_data: "an existing table is blocked until it is dropped, or the change is undone.",
         };

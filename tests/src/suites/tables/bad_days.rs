@@ -103,12 +103,12 @@ pub(super) fn retention(setting: Setting<'_>) -> Result<()> {
         bootstrap: format!("127.0.0.1:{}", free_port()?),
         admin: format!("127.0.0.1:{}", free_port()?),
     };
-    let start = |wait: &str| {
-        let settings = [
+    let start = |wait: Option<&str>| {
+        let mut settings = vec![
             format!("admin.listener={}", site.admin),
-            format!("table.retention.wait={wait}"),
             "log.retention.check.interval.ms=100".to_owned(),
         ];
+        settings.extend(wait.map(|wait| format!("table.retention.wait={wait}")));
         let dev = Broker::command_of(&program)
             .args(["dev", "--listen", &site.bootstrap, "--data"])
             .arg(setting.dir.join("data"));
@@ -121,10 +121,12 @@ pub(super) fn retention(setting: Setting<'_>) -> Result<()> {
     let log_start = |topic: &str| {
         anyhow::Ok(Api::new(&site.admin).get(&format!("/v1/topics/{topic}/partitions"))?["items"][0]["offsets"]["start"].take())
     };
-    let mut broker = start("1h")?;
+    let mut broker = start(None)?;
     for (topic, configs) in [
         ("tiered", "table.mode=raw"),
         ("local", "table.mode=raw remote.storage.enable=false"),
+        ("emptied", "table.mode=raw"),
+        ("erased", "table.mode=raw"),
         ("none", ""),
     ] {
         site.create(topic, 1, &format!("retention.ms=1 segment.ms=1 {configs}"))?;
@@ -132,6 +134,9 @@ pub(super) fn retention(setting: Setting<'_>) -> Result<()> {
     }
     site.wait_until_blocked("tiered", "cannot start strandline-table-writer")?;
     wait_until("retention has run", TIMEOUT, || Ok(log_start("none")? == 1))?;
+    site.run("topic empty emptied --yes")?;
+    ensure!(log_start("emptied")? == 1, "DeleteRecords has waited for the table");
+    site.run("topic delete erased --erase --yes")?;
     std::fs::rename(&aside, &writer)?;
     for topic in ["tiered", "local"] {
         site.has_values(topic, &["held"])?;
@@ -140,7 +145,7 @@ pub(super) fn retention(setting: Setting<'_>) -> Result<()> {
 
     broker.kill()?;
     std::fs::rename(&writer, &aside)?;
-    let mut broker = start("1s")?;
+    let mut broker = start(Some("1s"))?;
     site.produce("tiered", "a:lost\nb:lost")?;
     wait_until("retention has stopped waiting", TIMEOUT, || Ok(log_start("tiered")? == 3))?;
     std::fs::rename(&aside, &writer)?;

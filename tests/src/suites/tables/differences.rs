@@ -109,6 +109,30 @@ pub(super) fn unchanged(setting: Setting<'_>) -> Result<()> {
     broker.stop()
 }
 
+/// Compaction removes the only event with the current value before the table has read it.
+pub(super) fn forgotten(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).allow_warnings().start()?;
+    let site = Site::of(&broker);
+    site.create("items", 1, MIRROR)?;
+    register(&site, &["body"])?;
+    let event = |n: i64, body: &str| (1, json!({"n": n, "body": body}));
+    write(&site, &[event(1, "first")])?;
+    has_rows(&site, &[(1, "first")])?;
+    site.set("items", "table.envelope=none")?;
+    site.wait_until_blocked("items", "created with table.envelope=debezium")?;
+    write(&site, &[event(2, "secret"), event(3, UNCHANGED)])?;
+    // Restore points still have the value, so the command fails.
+    let said = site.command("topic forget items --except-table --output json")?.finish()?.stdout;
+    let result: Value = serde_json::from_str(&said)?;
+    let mut holders = result["holders"].as_array().into_iter().flatten();
+    ensure!(holders.all(|holder| holder["kind"] == "restore_point"), "{result}");
+    ensure!(!site.run("consume items")?.contains("secret"), "compaction has waited");
+    site.set("items", "table.envelope=debezium")?;
+    is_reported(&site, Some("1 events leave out"))?;
+    has_rows(&site, &[(1, "first")])?;
+    broker.stop()
+}
+
 pub(super) fn late(setting: Setting<'_>) -> Result<()> {
     let mut broker = options(setting.dir).allow_warnings().start()?;
     let site = Site::of(&broker);

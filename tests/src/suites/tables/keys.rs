@@ -18,7 +18,7 @@ const UPSERT: &str = "table.mode=schema table.upsert=true table.key.decode=true 
 const TOPICS: [(&str, &str); 3] = [
     ("deletes", "table.upsert.scope=topic table.upsert.deletes=true"),
     ("rewrites", "table.upsert.scope=topic"),
-    ("former", ""),
+    ("former", "table.upsert.scope=partition"),
 ];
 
 /// More than are needed for every kind of merge.
@@ -109,6 +109,39 @@ fn compare(site: &Site, engine: &str, topic: &str, expected: &Expected) -> Resul
     found.sort_unstable();
     ensure!(found == expected, "{engine} reads {found:?} from {topic} instead of {expected:?}");
     Ok(())
+}
+
+/// Without a scope, the table stops before a key gets a second row. Each remedy lets it continue.
+pub(super) fn added_partitions(setting: Setting<'_>) -> Result<()> {
+    let mut broker = options(setting.dir).allow("a table is blocked").start()?;
+    let site = Site::of(&broker);
+    let write = |topic: &str, partition: i32, value: &str| {
+        site.command(&format!("produce {topic} -k k -p {partition}"))?.input(value).output()
+    };
+    let upsert = "table.mode=raw table.upsert=true";
+    site.create("grown", 1, &format!("cleanup.policy=compact {upsert}"))?;
+    site.create("late", 1, "cleanup.policy=compact")?;
+    for topic in ["grown", "late"] {
+        write(topic, 0, "old")?;
+        site.caught_up("grown")?;
+        site.run(&format!("topic alter {topic} --partitions 2"))?;
+        write(topic, 1, "new")?;
+    }
+    site.set("late", upsert)?;
+    for (topic, cause) in [("grown", "partitions were added"), ("late", "in several partitions")] {
+        site.wait_until_blocked(topic, cause)?;
+        ensure!(site.table(topic)?["rows"] == 1, "{}", site.table(topic)?);
+    }
+    site.run("table drop grown --yes")?;
+    site.wait_until_blocked("grown", "partitions were added")?;
+    site.set("grown", "table.upsert.scope=topic")?;
+    site.run("table drop grown --yes")?;
+    site.set("late", "table.upsert.scope=partition")?;
+    for (topic, values) in [("grown", &["new"][..]), ("late", &["old", "new"])] {
+        site.wait_for(topic, |table| table["state"] == "following")?;
+        site.has_values(topic, values)?;
+    }
+    broker.stop()
 }
 
 /// The writer is restarted in between, so only the store remembers the deletion.

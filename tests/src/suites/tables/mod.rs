@@ -58,13 +58,14 @@ struct Setting<'a> {
 
 type Check = fn(Setting<'_>) -> Result<()>;
 
-const CHECKS: [(&str, Check); 48] = [
+const CHECKS: [(&str, Check); 50] = [
     ("three brokers on MinIO, killed with their writers", kills::on_minio),
     ("one broker on a directory, killed with its writer", kills::on_directory),
     ("random schemas and values", values::random),
     ("times before 1970 and without a zone, and several types of events", values::edges),
     ("a record that expands to gigabytes is rejected", values::expanding),
     ("keys across partitions, with delete files", keys::run),
+    ("added partitions give no key a second row", keys::added_partitions),
     ("an older record does not revive a key", keys::late_record),
     ("a rebuild after compaction does not revive a key", keys::rebuild),
     ("a rebuild with timestamps out of order is refused", rebuilds::timestamps),
@@ -78,6 +79,7 @@ const CHECKS: [(&str, Check); 48] = [
     ("keys gain a field", ambiguity::added_field),
     ("a mirror's database fails over, and changes its keys", ambiguity::failover),
     ("a mirror keeps unchanged values, or says that it may differ", differences::unchanged),
+    ("forget passes a blocked mirror, which notices the gap", differences::forgotten),
     ("a mirror of a topic that has lost its snapshot says so", differences::late),
     ("a table gets its name in a catalog back", catalogs::name_reused),
     ("a mock of the catalog Glue", catalogs::glue),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// Raise it with every change of this file.
-pub const PROTOCOL: u32 = 7;
+pub const PROTOCOL: u32 = 8;
 
 /// Follows each refusal of a rebuild that may change the rows.
 pub const LOSSY_REMEDY: &str = "To accept missing, outdated or revived rows, set \
@@ -93,6 +93,8 @@ pub struct Assignment {
     pub snapshot_retention: Duration,
     /// Whether a rebuild that may change the rows of an upsert table is refused.
     pub rebuilds_exactly: bool,
+    /// By partition, the offsets below which compaction has not waited for the table.
+    pub forgotten_ends: Vec<i64>,
     /// Whether a mirror may keep the values that an event leaves out. Older writers would not know
     /// that a rebuild loses them.
     pub keeps_unchanged: bool,
@@ -109,6 +111,8 @@ pub struct Definition {
     pub mode: Mode,
     pub is_upsert: bool,
     pub has_topic_keys: bool,
+    /// Whether a key may have several rows. If not, the table is blocked when it could.
+    pub allows_repeated_keys: bool,
     pub writes_deletes: bool,
     pub ignored_fields: Vec<String>,
     pub renamed_fields: Vec<Vec<String>>,

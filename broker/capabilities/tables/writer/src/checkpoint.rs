@@ -16,6 +16,7 @@ use crate::key_history::KeyHistory;
 use crate::layout::Layout;
 use crate::position::Position;
 use crate::renames::Renames;
+use crate::repeated_keys::RepeatedKeys;
 use crate::task::Blocked;
 
 /// The property with a [`Checkpoint`] in the table of rows, and with the end offsets in that of
@@ -48,6 +49,9 @@ pub(crate) struct Checkpoint {
     /// The id of a schema that keys have had, if their bytes identify rows.
     #[serde(default)]
     pub(crate) key_schema: Option<i32>,
+    /// The first sign that the bytes of keys do not identify their rows.
+    #[serde(default)]
+    pub(crate) repeated_keys: Option<RepeatedKeys>,
     /// Empty unless the values of keys identify rows.
     #[serde(default)]
     pub(crate) seen_keys: SeenKeys,
@@ -88,6 +92,19 @@ impl Checkpoint {
 
     pub(crate) fn has_kept_values(&self) -> bool {
         self.differences.as_ref().is_some_and(|differences| differences.has_kept_values)
+    }
+
+    pub(crate) fn notice_repeated_keys(&mut self, cause: RepeatedKeys) {
+        self.repeated_keys.get_or_insert(cause);
+        self.note(cause.note());
+    }
+
+    /// The topic has this many partitions now. A table without records has no row to repeat.
+    pub(crate) fn notice_partitions(&mut self, count: usize) {
+        let has_read = self.positions.iter().any(|position| position.end > 0);
+        if self.is_upsert && !self.has_topic_keys && has_read && self.positions.len() < count {
+            self.notice_repeated_keys(RepeatedKeys::AddedPartitions);
+        }
     }
 
     /// Keeps the latest notes, each once.

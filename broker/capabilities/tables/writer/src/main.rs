@@ -53,6 +53,7 @@ mod position;
 mod probe;
 mod reader;
 mod renames;
+mod repeated_keys;
 mod rest_catalog;
 mod rewind;
 mod rewrite;

@@ -191,8 +191,13 @@ impl Opening<'_> {
             self.keep_replaced(url, *commit).await?;
         }
         let mut opened = self.create(definition, has_existed).await?;
-        opened.checkpoint.key_history =
-            former.map(|of| of.key_history.for_rebuild()).unwrap_or_default();
+        if let Some(mut former) = former {
+            // A drop does not bring the records of a key back into one partition.
+            former.notice_partitions(self.assignment.partitions);
+            opened.checkpoint.repeated_keys =
+                former.repeated_keys.filter(|_| definition.is_upsert && !definition.has_topic_keys);
+            opened.checkpoint.key_history = former.key_history.for_rebuild();
+        }
         opened.checkpoint.differences().add(Cause::Rebuilt, may_differ.into());
         Ok(opened)
     }
@@ -390,6 +395,7 @@ impl Opening<'_> {
                 has_connect_types: true,
                 deleted_keys: Vec::new(),
                 key_schema: None,
+                repeated_keys: None,
                 seen_keys: Default::default(),
                 key_history: Default::default(),
                 differences: Some(Differences::new(definition.is_debezium || was_lost)),

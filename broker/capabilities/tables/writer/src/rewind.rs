@@ -10,6 +10,7 @@ use crate::deleted_keys::DeletedKeysFile;
 use crate::differences::{Cause, Differences};
 use crate::divergence::common_end;
 use crate::position::Position;
+use crate::repeated_keys::RepeatedKeys;
 use crate::rewrite::without_offsets;
 use crate::risks::is_below;
 use crate::session::{Session, urls};
@@ -89,6 +90,10 @@ impl Session<'_> {
         self.keep_in_trash(&self.rejected, &rejected).await?;
         if let Some(url) = self.keep_in_trash(&self.rows, &rows).await? {
             self.checkpoint.note(trash::note(&url));
+        }
+        if self.checkpoint.positions.len() > self.assignment.partitions {
+            // A restore has taken the added partitions away.
+            self.checkpoint.repeated_keys.take_if(|cause| *cause == RepeatedKeys::AddedPartitions);
         }
         self.checkpoint.positions.truncate(self.assignment.partitions);
         self.checkpoint.renames.abandon_after(known);

@@ -58,8 +58,9 @@ struct Round<'a, 'b> {
     positions: Vec<Position>,
     skipped: i64,
     differences: Differences,
-    /// Whether compaction may have removed a record between a row and the next event of its key.
-    can_miss_events: bool,
+    /// By partition: below this offset, compaction may have removed a record between a row and the
+    /// next event of its key.
+    unguarded_ends: Vec<i64>,
     rows: Rows,
     sink: Sink,
     upserts: Option<Upserts<'b>>,
@@ -81,6 +82,7 @@ impl<'a> Session<'a> {
         Memory { index, failed }: &mut Memory,
     ) -> Result<bool> {
         self.check_partitions()?;
+        self.checkpoint.repeated_keys.map_or(Ok(()), |cause| cause.check(definition))?;
         let shared = self.shared;
         let turn = shared.limits.turn().await;
         self.checkpoint.is_indexed |= definition.writes_deletes;
@@ -206,9 +208,13 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
             positions: session.checkpoint.positions.clone(),
             skipped: 0,
             differences: session.checkpoint.differences.clone().unwrap_or_default(),
-            can_miss_events: definition.is_debezium
-                && !session.assignment.rebuilds_exactly
-                && session.checkpoint.kept_positions.is_empty(),
+            unguarded_ends: match session.assignment {
+                _ if !definition.is_debezium || !session.checkpoint.kept_positions.is_empty() => {
+                    Vec::new()
+                }
+                exact if exact.rebuilds_exactly => exact.forgotten_ends.clone(),
+                lossy => vec![i64::MAX; lossy.partitions],
+            },
             rows: Rows::new(session.rows.metadata.current_schema())?,
             sink: Sink::new(&session.rows, session.next_commit)?,
             upserts: definition
@@ -270,7 +276,9 @@ impl<'a: 'b, 'b> Round<'a, 'b> {
             }
             let position = &mut self.positions[at];
             let offsets = header.end_offset() - header.base_offset.min(position.end);
-            if self.can_miss_events && i64::from(header.records_count) < offsets {
+            let can_miss_events =
+                self.unguarded_ends.get(at).is_some_and(|end| position.end < *end);
+            if can_miss_events && i64::from(header.records_count) < offsets {
                 self.differences.miss((partition, header.end_offset()));
             }
             position.enter(self.commit, header.partition_leader_epoch);

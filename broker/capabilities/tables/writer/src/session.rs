@@ -27,7 +27,6 @@ use crate::rewrite::without_offsets;
 use crate::table::{Change, CommitOptions, Table};
 use crate::task::Shared;
 use crate::trash;
-use crate::upsert::duplicates_note;
 
 const KEPT_VALUES: &str = "keys at risk: rows have large values that their latest events leave out, so a \
     rebuild after compaction loses them. REPLICA IDENTITY FULL avoids that, and makes commits faster";
@@ -79,9 +78,7 @@ impl<'a> Session<'a> {
                 Some(Differences::of_untracked(rejected, skipped, &checkpoint.ends()));
         }
         let has_grown = checkpoint.positions.len() < assignment.partitions;
-        if has_grown && checkpoint.is_upsert && !checkpoint.has_topic_keys {
-            checkpoint.note(duplicates_note("partitions were added, which moves keys"));
-        }
+        checkpoint.notice_partitions(assignment.partitions);
         let count = checkpoint.positions.len().max(assignment.partitions);
         checkpoint.positions.resize_with(count, Position::of_added_partition);
         let client = Arc::new(shared.broker.client(&assignment.tenant).await?);

@@ -13,6 +13,7 @@ use crate::key_changes::KeyChanges;
 use crate::key_form::SeenKeys;
 use crate::key_history::{KeyHistory, KeyState};
 use crate::key_index::KeyIndex;
+use crate::repeated_keys::RepeatedKeys;
 use crate::row_key::{RowKey, STATE_BYTES};
 use crate::session::Session;
 use crate::sink::Sink;
@@ -25,9 +26,6 @@ use crate::version::Version;
 const CHANGES_BYTES_MAX: usize = 128 << 20;
 const KEY_BYTES: usize = 200;
 
-const SCOPE_REMEDY: &str = "such keys can have several rows, also after they were deleted. Set \
-    table.upsert.scope=topic, and drop the table to build it again";
-
 /// A batch of the round, and a row in it.
 pub(crate) type Place = (usize, usize);
 
@@ -39,7 +37,7 @@ pub(crate) struct Upserts<'a> {
     /// For noticing that the bytes of keys do not identify their rows.
     partitions: HashMap<RowKey, i32>,
     key_schema: Option<i32>,
-    doubt: Option<&'static str>,
+    repeated_keys: Option<RepeatedKeys>,
     /// For noticing that the values of keys do not.
     seen_keys: SeenKeys,
     history: KeyHistory,
@@ -63,11 +61,6 @@ pub(crate) enum Outcome {
     LacksValue,
 }
 
-/// The note for a table whose keys count within their partitions.
-pub(crate) fn duplicates_note(cause: &str) -> String {
-    format!("{cause}: {SCOPE_REMEDY}")
-}
-
 impl<'a> Upserts<'a> {
     pub(crate) fn new(
         session: &Session<'_>,
@@ -85,7 +78,7 @@ impl<'a> Upserts<'a> {
             bytes: 0,
             partitions: HashMap::new(),
             key_schema: checkpoint.key_schema,
-            doubt: None,
+            repeated_keys: None,
             seen_keys: checkpoint.seen_keys.clone(),
             history: checkpoint.key_history.clone(),
             keeps_unchanged: session.assignment.keeps_unchanged,
@@ -106,7 +99,7 @@ impl<'a> Upserts<'a> {
         let (place, partition) = (row.map(|row| (self.batches.len(), row)), version.partition);
         let has_topic_keys = self.definition.has_topic_keys;
         if !has_topic_keys {
-            self.watch(bytes, decoded, partition);
+            self.watch(bytes, decoded, partition)?;
         }
         let key = decoded.filter(|_| has_topic_keys).map(|key| self.identify(key)).transpose()?;
         let key = key.unwrap_or_else(|| self.key_of_bytes(partition, bytes));
@@ -247,15 +240,21 @@ impl<'a> Upserts<'a> {
         Ok(form.row_key(&key))
     }
 
-    fn watch(&mut self, bytes: &[u8], decoded: Option<&Decoded<'_>>, partition: i32) {
-        if let Some(Decoded { plan, .. }) = decoded
+    /// Fails before a key gets a second row, unless that is allowed.
+    fn watch(&mut self, bytes: &[u8], decoded: Option<&Decoded<'_>>, partition: i32) -> Result<()> {
+        let first = *self.partitions.entry(RowKey::of_bytes(None, bytes)).or_insert(partition);
+        let cause = if let Some(Decoded { plan, .. }) = decoded
             && *self.key_schema.get_or_insert(plan.schema_id) != plan.schema_id
         {
-            self.doubt = Some("keys have several schemas, whose ids are part of their bytes");
-        }
-        if *self.partitions.entry(RowKey::of_bytes(None, bytes)).or_insert(partition) != partition {
-            self.doubt = Some("some keys are in several partitions");
-        }
+            RepeatedKeys::SeveralSchemas
+        } else if first != partition {
+            RepeatedKeys::SeveralPartitions
+        } else {
+            return Ok(());
+        };
+        // The checkpoint must have it, because the next round does not see the key's first record.
+        self.repeated_keys = Some(cause);
+        cause.check(self.definition)
     }
 
     pub(crate) fn push(&mut self, batch: RecordBatch) {
@@ -285,8 +284,8 @@ impl<'a> Upserts<'a> {
         session.checkpoint.key_schema = self.key_schema;
         session.checkpoint.seen_keys = self.seen_keys;
         session.checkpoint.key_history = self.history;
-        if let Some(cause) = self.doubt {
-            session.checkpoint.note(duplicates_note(cause));
+        if let Some(cause) = self.repeated_keys {
+            session.checkpoint.notice_repeated_keys(cause);
         }
         match self.method {
             Method::Buckets(changes) => {

@@ -41,7 +41,7 @@ pub(super) fn is_upsert(topic: &Topic) -> bool {
 }
 
 fn has_topic_keys(topic: &Topic) -> bool {
-    topic.configs.contains_key("table.upsert.scope")
+    topic.configs.get("table.upsert.scope").is_some_and(|scope| scope == "topic")
 }
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
@@ -57,7 +57,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         if !is_linked && random.random_bool(0.4) {
             table.extend([("table.upsert", "true"), ("cleanup.policy", "compact,delete")]);
             table.extend(random.random_bool(0.6).then_some(("table.upsert.deletes", "true")));
-            table.extend(random.random_bool(0.5).then_some(("table.upsert.scope", "topic")));
+            // Keys are in all partitions, which would block a table without a scope.
+            let scope = if random.random_bool(0.5) { "topic" } else { "partition" };
+            table.push(("table.upsert.scope", scope));
         } else {
             let spec = ["day(timestamp)", "partition", "none"][random.random_range(0..3)];
             table.push(("table.partition.by", spec));
