@@ -111,7 +111,10 @@ impl ProducePurgatory {
 
 /// What a partition tells of its next change.
 pub trait FetchWatcher: Send + Sync + std::fmt::Debug {
-    /// Reports a change.
+    /// Notes a change, before clients can learn of it. The partition holds its locks meanwhile.
+    fn mark(&self) {}
+
+    /// Wakes the fetch that waits for that change.
     fn wake(&self);
 }
 
@@ -162,18 +165,21 @@ impl FetchPurgatory {
         self.waits.push(Arc::downgrade(wait) as _);
     }
 
-    pub(super) fn take(&mut self) -> Self {
-        std::mem::take(self)
+    /// Marks all watchers and removes them. A later change thus misses only those that have a mark.
+    pub(super) fn mark(&mut self) -> MarkedFetches {
+        self.waits.iter().filter_map(Weak::upgrade).for_each(|wait| wait.mark());
+        MarkedFetches(std::mem::take(&mut self.waits))
     }
+}
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.waits.is_empty()
-    }
+/// Watchers that know of a change, and are still to be woken.
+#[derive(Debug)]
+#[must_use]
+pub(super) struct MarkedFetches(Vec<Weak<dyn FetchWatcher>>);
 
-    pub(super) fn wake(&self) {
-        for wait in self.waits.iter().filter_map(Weak::upgrade) {
-            wait.wake();
-        }
+impl MarkedFetches {
+    pub(super) fn wake(self) {
+        self.0.iter().filter_map(Weak::upgrade).for_each(|wait| wait.wake());
     }
 }
 
@@ -222,7 +228,9 @@ mod tests {
         assert!(waits.waits.len() < 10);
         let wait = Arc::new(DelayedFetch::default());
         waits.add(&wait);
-        waits.take().wake();
+        let marked = waits.mark();
+        assert!(wait.woken().now_or_never().is_none());
+        marked.wake();
         assert!(wait.woken().now_or_never().is_some());
         assert!(wait.woken().now_or_never().is_none());
     }

@@ -1,9 +1,12 @@
 //! An incremental fetch checks only the partitions that have changed, and misses no change.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
+use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::create_topics_request::CreatableTopic;
 use strandline_protocol::messages::delete_records_request::{
@@ -16,6 +19,7 @@ use strandline_protocol::messages::{
     CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest,
 };
 use strandline_protocol::record_batch::batch_headers;
+use strandline_replica::FetchWatcher;
 use strandline_security::AllowAll;
 
 use crate::fixture::{Node, one_record};
@@ -113,6 +117,35 @@ async fn a_fetch_checks_only_the_partitions_that_have_changed() {
     // The median, because every few seconds one fetch checks all of them.
     counts.sort_unstable();
     assert!(counts[25] <= 3, "{counts:?}");
+}
+
+/// Holds up the journal's thread while it wakes fetches.
+#[derive(Debug, Default)]
+struct SlowWatcher(Mutex<()>);
+
+impl FetchWatcher for SlowWatcher {
+    fn wake(&self) {
+        drop(self.0.try_lock_for(Duration::from_secs(10)));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[expect(clippy::await_holding_lock, reason = "only the journal's thread waits for it")]
+async fn an_acknowledged_record_is_found_before_the_session_is_woken() {
+    let node = Node::start(Arc::new(AllowAll), &[]).await;
+    let mut consumer = Consumer::start(&node).await;
+    let topic_id = node.broker().metadata.topology().topic_by_name("", "t").unwrap().id;
+    let partition =
+        node.broker().handlers.leading(&TopicPartition { topic_id, partition: 7 }).unwrap();
+    let slow = Arc::new(SlowWatcher::default());
+    partition.wake_on_change(&slow);
+    // The session watches again when the client names the partition, and is then woken second.
+    consumer.moved.push((7, 0));
+    assert_eq!(consumer.fetch(0, 1 << 20).await, []);
+
+    let _held = slow.0.lock();
+    produce(&node, 7).await;
+    assert_eq!(consumer.fetch(0, 1 << 20).await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -129,10 +129,12 @@ impl Partition {
         }
         let acknowledged = state.replica.replicated(high_watermark, self.ends());
         let reached = state.replica.high_watermark();
-        let before = self.high_watermark.swap(reached, Ordering::AcqRel);
+        let marked = self.publish_high_watermark(&state);
         state.acknowledge(acknowledged);
         drop(state);
-        self.high_watermark_moved(before, reached);
+        if let Some(fetches) = marked {
+            self.high_watermark_advanced(reached, fetches);
+        }
         taken
     }
 

@@ -1,6 +1,7 @@
 //! One partition of this broker.
 
 mod disk_space;
+mod fetches;
 mod following;
 mod leading;
 mod packing;
@@ -36,7 +37,7 @@ use super::leader::{Leader, Leadership};
 use super::messages::Report;
 use super::packer::Packer;
 use super::partitions::Wakers;
-use super::purgatory::{DelayedProduce, FetchPurgatory, FetchWatcher, ProducePurgatory};
+use super::purgatory::{DelayedProduce, FetchPurgatory, ProducePurgatory};
 use super::push_compression::PushCompressor;
 use super::replica::{Acknowledgement, LogEnds, Replica};
 use super::topic::TopicHandle;
@@ -103,7 +104,7 @@ struct State {
 /// A partition with a replica on this broker. The log appends and reads; this type controls leadership and
 /// visibility, and completes waiting requests.
 ///
-/// Lock order: `state`, the log's own lock. No lock is taken while `fetches` is held.
+/// Lock order: `state`, and then either the log's own lock, or `fetches` and the lock of a watcher.
 #[derive(Debug)]
 pub struct Partition {
     topic_partition: TopicPartition,
@@ -472,11 +473,6 @@ impl Partition {
         code
     }
 
-    /// Wakes `wait` once, when the high watermark moves or the partition is removed.
-    pub fn wake_on_change(&self, wait: &Arc<impl FetchWatcher + 'static>) {
-        self.fetches.lock().add(wait);
-    }
-
     /// Starts to lead, or applies a change while leading. While the log is being truncated for a former leader, the role is
     /// only noted, and the [`Applier`](super::Applier) is asked for it again afterwards: it serves all partitions, and disks
     /// may be slow.
@@ -621,16 +617,6 @@ impl Partition {
         }
     }
 
-    /// Makes fetches check it again.
-    pub fn wake_fetches(&self) {
-        let mut fetches = self.fetches.lock();
-        if !fetches.is_empty() {
-            let waits = fetches.take();
-            drop(fetches);
-            waits.wake();
-        }
-    }
-
     /// Publishes the state of the leader: completes producers, wakes consumers and followers.
     fn publish(&self, mut state: MutexGuard<'_, State>) {
         let high_watermark = state.replica.high_watermark();
@@ -670,7 +656,7 @@ impl Partition {
             self.wakers.leadership_transfers.push(self.topic_partition);
         }
         self.request_lag_check(&mut state);
-        let before = self.high_watermark.swap(high_watermark, Ordering::AcqRel);
+        let marked = self.publish_high_watermark(&state);
         self.meter_committed(&mut state);
         let wake = |waker| self.wakers.producers.wake(waker);
         state.durable.complete_up_to(durable, ErrorCode::None, wake);
@@ -684,15 +670,8 @@ impl Partition {
             follower.offer_high_watermark(high_watermark);
         }
         drop(state);
-        self.high_watermark_moved(before, high_watermark);
-    }
-
-    fn high_watermark_moved(&self, before: i64, high_watermark: i64) {
-        if high_watermark > before {
-            if self.log.high_watermark_advanced(high_watermark) {
-                self.wake_tier();
-            }
-            self.wake_fetches();
+        if let Some(fetches) = marked {
+            self.high_watermark_advanced(high_watermark, fetches);
         }
     }
 

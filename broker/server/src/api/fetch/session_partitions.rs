@@ -64,11 +64,12 @@ struct Changes {
 }
 
 impl FetchWatcher for Watcher {
+    fn mark(&self) {
+        self.changes.lock().ranks.insert(self.rank);
+    }
+
     fn wake(&self) {
-        let mut changes = self.changes.lock();
-        changes.ranks.insert(self.rank);
-        let fetch = changes.fetch.take();
-        drop(changes);
+        let fetch = self.changes.lock().fetch.take();
         fetch.inspect(|fetch| fetch.wake());
     }
 }
