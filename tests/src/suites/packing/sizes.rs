@@ -129,7 +129,7 @@ fn before_retention(run: &Run, source: &Broker) -> Result<()> {
 }
 
 /// A batch of two rows, each with a long schema that no other part of it repeats.
-fn rows_with_schemas(number: u64) -> Result<bytes::Bytes> {
+pub(super) fn rows_with_schemas(number: u64) -> Result<bytes::Bytes> {
     let field =
         |at: u64| format!(r#"{{"type":"int64","field":"{:x}"}}"#, at.wrapping_mul(0x9e37_79b9));
     let schema = (0..70).map(field).collect::<Vec<_>>().join(",");

@@ -7,6 +7,7 @@ use strandline_harness::broker::BrokerOptions;
 use strandline_harness::http::metric_sum;
 use strandline_harness::wire::Wire;
 
+use super::sizes::rows_with_schemas;
 use super::{EVENTS, FOREVER, PACKED};
 use crate::suite::Run;
 use crate::suites::tenants::site::strandline;
@@ -65,7 +66,22 @@ pub(super) fn new_cluster(run: &mut Run) -> Result<()> {
     ensure!(cached()? > 0.0, "no originals are cached");
     site.client(ADMIN, "topic delete events --erase --yes --wait")?.output()?;
     ensure!(cached()? == 0.0, "originals are cached after their erasure");
+    repeated_rows(&site)?;
     import(run, &site)
+}
+
+/// The bucket would compress them better unpacked, but the tenant would pay for their full size.
+fn repeated_rows(site: &Site) -> Result<()> {
+    let configs = json!({ "retention.ms": "-1", "remote.storage.enable": "true" });
+    let topic = json!({ "name": "rows", "partitions": 1, "configs": configs });
+    site.api(ADMIN).expect(201, "POST /v1/topics", &topic)?;
+    let (session, before) = (site.kafka(ADMIN)?, packed(site)?);
+    for number in 0..BATCHES {
+        session.produce("rows", 0, rows_with_schemas(number)?)?;
+    }
+    let packed = packed(site)? - before;
+    ensure!(packed == BATCHES as f64, "{packed} of a tenant's {BATCHES} batches are packed");
+    Ok(())
 }
 
 /// A tenant cannot see the sizes that the verification of its copy needs.

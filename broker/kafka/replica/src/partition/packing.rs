@@ -32,7 +32,9 @@ impl Partition {
     async fn suits_objects(self: &Arc<Self>, batch: &Bytes, threads: &Blocking) -> bool {
         let config = self.topic.config();
         // Under a limit on size, unpacked batches would displace several times as many records.
-        if !config.has_compressed_objects || config.retention_bytes.is_some() {
+        // A tenant's limits and bill count them in full too, however small its objects are.
+        let counts_size = config.retention_bytes.is_some() || !self.topic.tenant.is_empty();
+        if !config.has_compressed_objects || counts_size {
             return true;
         }
         let (log_end, durable_end) = (self.log.log_end_offset(), self.log.durable_end_offset());
