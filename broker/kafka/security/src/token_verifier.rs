@@ -141,30 +141,15 @@ impl TokenVerifier {
     /// # Errors
     /// [`TokenError`].
     pub async fn verify(&self, token: &str) -> Result<Token, TokenError> {
-        self.verify_with(token, &self.rules).await
-    }
-
-    /// Verifies an ID token, whose audience is the id of the client that asked for it (OpenID
-    /// Connect Core, section 2). The token must come straight from the provider.
-    ///
-    /// # Errors
-    /// [`TokenError`].
-    pub async fn verify_id_token(&self, token: &str, client_id: &str) -> Result<Token, TokenError> {
-        let mut rules = self.rules.clone();
-        rules.audiences.push(client_id.to_owned());
-        self.verify_with(token, &rules).await
-    }
-
-    async fn verify_with(&self, token: &str, rules: &TokenRules) -> Result<Token, TokenError> {
         let keys = self.keys.load_full();
-        let mut outcome = keys.keys.verify(token, rules);
+        let mut outcome = keys.keys.verify(token, &self.rules);
         let age = match outcome {
             Err(TokenError::UnknownKey) => self.unknown_key_pause.min(self.refresh_interval),
             _ => self.refresh_interval,
         };
         if keys.are_older_than(age) {
             self.refresh(age).await;
-            outcome = self.keys.load().keys.verify(token, rules);
+            outcome = self.keys.load().keys.verify(token, &self.rules);
         }
         let token = outcome?;
         let seen =

@@ -49,10 +49,14 @@ async fn auth0(dir: &Path, key: &EncodingKey) -> Result<()> {
     renewals(dir, broker, &provider).await
 }
 
-/// Neither an audience nor `offline_access` is requested.
+/// At first, neither an audience nor `offline_access` is requested.
 async fn opaque(dir: &Path, key: &EncodingKey) -> Result<()> {
     let provider = Provider::start(Kind::Auth0, key, "auth0|5f7c8ec7").await?;
     let mut broker = options(dir, &provider)?.set("console.oidc.client.secret", SECRET).start()?;
+    // The ID token is valid, but lists no groups.
+    Browser::new(broker.admin())?.sign_on(PAGE).await?.says(403, "console.oidc.audience")?;
+    broker.stop()?;
+    broker.start_again_with(|options| options.set("console.oidc.audience", AUDIENCE))?;
     // Without a refresh token, the session ends with its token.
     let browser = Browser::new(broker.admin())?;
     browser.sign_on(PAGE).await?.is_login()?;

@@ -97,7 +97,6 @@ struct Discovery {
 #[derive(Deserialize)]
 struct Tokens {
     access_token: String,
-    id_token: Option<String>,
     refresh_token: Option<String>,
 }
 
@@ -174,24 +173,10 @@ impl Provider {
             return Err(refusal.into_failure(&[proof, secret.unwrap_or_default().reveal()]));
         }
         let tokens: Tokens = parse(status, &body)?;
-        let token = self.verify(&tokens).await;
-        let token =
-            token.map_err(|error| Failure::Refused(format!("The login is refused: {error}.")))?;
-        Ok(Grant { token, refresh_token: tokens.refresh_token.map(Secret::new) })
-    }
-
-    async fn verify(&self, tokens: &Tokens) -> Result<Token, TokenError> {
         let verifier = self.authenticator.tokens().expect("checked when the provider was made");
-        match (verifier.verify(&tokens.access_token).await, &tokens.id_token) {
-            // A provider may withhold the audience to keep a user out of this cluster. Every ID
-            // token is addressed to the console, so that alone must not let the user in.
-            (Err(TokenError::Audience), Some(id_token)) => verifier.verify(id_token).await,
-            // The ID token may list no groups, and so escape what is denied to them.
-            (Err(error @ TokenError::Groups(_)), _) => Err(error),
-            // Some providers have access tokens that only they can read.
-            (Err(_), Some(id_token)) => verifier.verify_id_token(id_token, &self.client_id).await,
-            (verified, _) => verified,
-        }
+        // The ID token is no substitute: it may list no groups, and so escape what is denied to them.
+        let token = verifier.verify(&tokens.access_token).await.map_err(refused)?;
+        Ok(Grant { token, refresh_token: tokens.refresh_token.map(Secret::new) })
     }
 
     async fn discover(&self, client: &Client) -> Result<Discovery, Failure> {
@@ -205,6 +190,17 @@ impl Provider {
         }
         Ok(discovery)
     }
+}
+
+fn refused(error: TokenError) -> Failure {
+    let advice = match error {
+        TokenError::Audience | TokenError::Invalid(_) => {
+            " The provider must issue an access token that is a JWT for the brokers' audience. Some \
+             providers need console.oidc.audience for that."
+        }
+        _ => "",
+    };
+    Failure::Refused(format!("The login is refused: {error}.{advice}"))
 }
 
 fn client() -> Result<Client, Failure> {
