@@ -49,6 +49,15 @@ locals {
     } : name => value if var.http_listener
   }
 
+  protocols  = lookup(var.settings, "listener.security.protocol.map", "")
+  is_secured = can(regex("SSL|SASL", "${lookup(var.settings, "listeners", "")},${local.protocols}")) || lookup(var.settings, "authorizer.class.name", "") != ""
+
+  # Without TLS, Prometheus cannot log in. The security group admits nobody else to the admin port.
+  monitoring_settings = {
+    for name, value in { "metrics.allowed.networks" = "0.0.0.0/0" } : name => value
+    if length(var.monitoring_security_groups) > 0 && local.is_secured && !can(regex("(?i)(^|[, ])ADMIN:(SASL_)?SSL", local.protocols))
+  }
+
   settings = merge({
     "cluster.listener"           = ":9192"
     "cluster.join"               = "${local.store}/cluster?region=${data.aws_region.current.region}"
@@ -59,7 +68,7 @@ locals {
     "admin.listener"             = "0.0.0.0:9644"
     "schema.registry.listener"   = "0.0.0.0:8081"
     "replica.selector.class"     = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-  }, local.replication_settings, local.http_settings, var.settings)
+  }, local.replication_settings, local.http_settings, local.monitoring_settings, var.settings)
 }
 
 resource "aws_instance" "broker" {

@@ -100,7 +100,7 @@ variable "client_security_groups" {
 }
 
 variable "monitoring_security_groups" {
-  description = "Security groups whose members may read the metrics, keyed by a name of your choice. The same port controls the broker, so list only trusted groups."
+  description = "Security groups whose members may read the metrics, keyed by a name of your choice. The same port controls the broker, so list only trusted groups. In a secured cluster, brokers that were created without any show no names in their metrics."
   type        = map(string)
   default     = {}
 }

@@ -9,11 +9,7 @@ check "way_in" {
 
 check "way_out" {
   assert {
-    condition = var.command_config != null || !anytrue([
-      can(regex("SSL|SASL", lookup(var.settings, "listeners", ""))),
-      can(regex("SSL|SASL", lookup(var.settings, "listener.security.protocol.map", ""))),
-      lookup(var.settings, "authorizer.class.name", "") != "",
-    ])
+    condition     = var.command_config != null || !local.is_secured
     error_message = "The brokers require TLS or a login, so a drained broker cannot remove itself from the cluster. Set command_config."
   }
 }

@@ -64,6 +64,32 @@ run "drained_brokers_know_it_and_stay_protected" {
   }
 }
 
+run "monitoring_gets_the_names_of_a_secured_cluster" {
+  command = plan
+  variables {
+    monitoring_security_groups = { prometheus = "sg-0123456789abcdef2" }
+    settings                   = { "authorizer.class.name" = "acl" }
+    command_config             = ""
+  }
+  assert {
+    condition     = local.settings["metrics.allowed.networks"] == "0.0.0.0/0"
+    error_message = "Prometheus gets no names of topics"
+  }
+}
+
+run "an_admin_port_with_tls_keeps_its_login" {
+  command = plan
+  variables {
+    monitoring_security_groups = { prometheus = "sg-0123456789abcdef2" }
+    settings                   = { "listener.security.protocol.map" = "SASL_SSL:SASL_SSL,ADMIN:SASL_SSL" }
+    command_config             = ""
+  }
+  assert {
+    condition     = !contains(keys(local.settings), "metrics.allowed.networks")
+    error_message = "the metrics need no login"
+  }
+}
+
 run "a_mistyped_name_is_a_warning" {
   command = plan
   variables {

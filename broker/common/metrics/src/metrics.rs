@@ -17,13 +17,15 @@ use prometheus_client::registry::Registry;
 use super::declared::find;
 use super::histogram::Histogram;
 use super::meter::{Measure, Meter, Meters};
-use super::samples::{MetricsSource, Sources};
+use super::samples::{MetricsSource, Scraped, Sources, Values};
 use super::snapshot::{Reading, Snapshot};
 use super::tenants::{TenantMetrics, Tenants};
 use super::zones::ZoneTraffic;
 
 type Labels = [(&'static str, String); 1];
 type HistogramFamily = Family<Labels, Histogram, fn() -> Histogram>;
+
+const PREFIX: &str = "strandline";
 
 /// Kafka's API keys are below this number (KIP-1071 reached 94).
 const API_KEYS_MAX: usize = 128;
@@ -128,6 +130,15 @@ impl Packing {
 }
 
 impl TopicMetrics {
+    fn counters(&self) -> [(&'static str, &Counter); TOPIC_SERIES] {
+        [
+            ("topic_in_bytes", &self.in_bytes),
+            ("topic_in_records", &self.in_records),
+            ("topic_out_bytes", &self.out_bytes),
+            ("topic_out_records", &self.out_records),
+        ]
+    }
+
     /// The durable counters of a tenant's topic.
     pub fn meter(&self) -> Option<&Arc<dyn Meter>> {
         self.meter.as_ref()
@@ -206,7 +217,8 @@ pub struct Metrics {
     api_errors: Family<Labels, Counter>,
     topics: Mutex<HashMap<String, TopicMetrics>>,
     topics_max: usize,
-    topic_families: [Family<Labels, Counter>; 4],
+    /// They stay in the sum of all topics, because Prometheus takes a falling counter for a restart.
+    deleted_topics: TopicMetrics,
     tenants: Arc<Tenants>,
     meters: OnceLock<Arc<dyn Meters>>,
     /// Connections accepted since start.
@@ -225,7 +237,7 @@ pub struct Metrics {
     pub packing: Packing,
     pub zones: ZoneTraffic,
     pub journal_groups: JournalGroups,
-    sources: Arc<Sources>,
+    sources: Sources,
 }
 
 impl fmt::Debug for Metrics {
@@ -257,22 +269,16 @@ impl Metrics {
     /// Metrics with at most about `series_max` series.
     #[must_use]
     pub fn new(series_max: usize) -> Self {
-        let mut registry = Registry::with_prefix("strandline");
+        let mut registry = Registry::with_prefix(PREFIX);
         let api_latency = HistogramFamily::new_with_constructor(latency_histogram);
         let api_errors = Family::default();
         let refused = Family::default();
-        let sources = Arc::new(Sources::default());
+        let sources = Sources::default();
         let topics_max = series_max / TOPIC_SHARE / TOPIC_SERIES;
         let tenants = Tenants::new(TENANTS_MAX);
         sources.add(Box::new(Arc::clone(&tenants)));
         let zones = ZoneTraffic::default();
         sources.add(Box::new(zones.clone()));
-        let topic_names =
-            ["topic_in_bytes", "topic_in_records", "topic_out_bytes", "topic_out_records"];
-        let topic_families: [Family<Labels, Counter>; 4] = Default::default();
-        for (name, family) in topic_names.into_iter().zip(&topic_families) {
-            registry.register(name, help(name), family.clone());
-        }
         registry.register(
             "request_duration_seconds",
             help("request_duration_seconds"),
@@ -293,7 +299,6 @@ impl Metrics {
         ] {
             registry.register(name, help(name), histogram.clone());
         }
-        registry.register_collector(Box::new(Arc::clone(&sources)));
         Self {
             registry,
             apis: (0..API_KEYS_MAX).map(|_| OnceLock::new()).collect(),
@@ -301,7 +306,7 @@ impl Metrics {
             api_errors,
             topics: Mutex::default(),
             topics_max,
-            topic_families,
+            deleted_topics: TopicMetrics::default(),
             tenants,
             meters: OnceLock::new(),
             connections_accepted,
@@ -359,31 +364,17 @@ impl Metrics {
         let name = &*topic_label(tenant, name);
         let tenant = (!tenant.is_empty()).then(|| self.tenants.get(tenant));
         let mut topics = self.topics.lock();
-        if let Some(metrics) = topics.get(name) {
-            return metrics.clone();
-        }
-        let label = if topics.len() < self.topics_max { name } else { OTHERS };
-        let labels = [("topic", label.to_owned())];
-        let [in_bytes, in_records, out_bytes, out_records] = &self.topic_families;
-        let metrics = TopicMetrics {
-            in_bytes: in_bytes.get_or_create_owned(&labels),
-            in_records: in_records.get_or_create_owned(&labels),
-            out_bytes: out_bytes.get_or_create_owned(&labels),
-            out_records: out_records.get_or_create_owned(&labels),
-            tenant,
-            ..TopicMetrics::default()
-        };
-        topics.insert(label.to_owned(), metrics.clone());
-        metrics
+        let has_own = topics.len() < self.topics_max || topics.contains_key(name);
+        let label = if has_own { name } else { OTHERS };
+        TopicMetrics { tenant, ..topics.entry(label.to_owned()).or_default().clone() }
     }
 
     /// Drops the series of a deleted topic.
     pub fn forget_topic(&self, tenant: &str, name: &str) {
-        let name = topic_label(tenant, name);
-        if self.topics.lock().remove(&*name).is_some() {
-            for family in &self.topic_families {
-                family.remove(&[("topic", name.to_string())]);
-            }
+        let mut topics = self.topics.lock();
+        let Some(topic) = topics.remove(&*topic_label(tenant, name)) else { return };
+        for ((_, all), (_, own)) in self.deleted_topics.counters().iter().zip(topic.counters()) {
+            all.inc_by(own.get());
         }
     }
 
@@ -454,10 +445,47 @@ impl Metrics {
     /// All metrics in the OpenMetrics format, also those of clients.
     #[must_use]
     pub fn encode(&self) -> String {
-        let mut text = String::with_capacity(64 * 1024);
-        encode_registry(&mut text, &self.registry).expect("writing to a string cannot fail");
+        let mut text = self.exposition(self.polled(false));
         self.sources.write_foreign(&mut text);
         text + "# EOF\n"
+    }
+
+    /// The same without the names of tenants, topics and groups, and without the metrics of clients.
+    /// Each metric with such names has one series for all of them, so alerts still fire.
+    #[must_use]
+    pub fn encode_without_names(&self) -> String {
+        let mut polled = self.polled(true);
+        for (name, values) in &mut polled {
+            if let Some(declared) = find(name).filter(|declared| declared.has_names()) {
+                *values = [(OTHERS.to_owned(), declared.combined(values.values().copied()))].into();
+            }
+        }
+        self.exposition(polled) + "# EOF\n"
+    }
+
+    fn exposition(&self, polled: Values) -> String {
+        let mut scraped = Registry::with_prefix(PREFIX);
+        scraped.register_collector(Box::new(Scraped(polled)));
+        let mut text = String::with_capacity(64 * 1024);
+        for registry in [&self.registry, &scraped] {
+            encode_registry(&mut text, registry).expect("writing to a string cannot fail");
+        }
+        text
+    }
+
+    /// The values of the sources and of the topics.
+    fn polled(&self, with_deleted_topics: bool) -> Values {
+        let mut values = self.sources.read();
+        let topics = self.topics.lock();
+        let existing = topics.iter().map(|(label, topic)| (label.as_str(), topic));
+        for (label, topic) in
+            existing.chain(with_deleted_topics.then_some(("", &self.deleted_topics)))
+        {
+            for (name, counter) in topic.counters() {
+                values.entry(name).or_default().insert(label.to_owned(), counter.get() as f64);
+            }
+        }
+        values
     }
 
     /// The current values of the broker's own metrics, without those that clients have pushed.
@@ -466,12 +494,6 @@ impl Metrics {
         let mut all = Snapshot::default();
         let count = |counter: &Counter| Reading::Number(counter.get() as f64);
         let distribution = |histogram: &Histogram| Reading::Histogram(histogram.read());
-        for (label, topic) in &*self.topics.lock() {
-            all.add("topic_in_bytes", label, count(&topic.in_bytes));
-            all.add("topic_in_records", label, count(&topic.in_records));
-            all.add("topic_out_bytes", label, count(&topic.out_bytes));
-            all.add("topic_out_records", label, count(&topic.out_records));
-        }
         for api in self.apis.iter().filter_map(OnceLock::get) {
             all.add("request_duration_seconds", api.name, distribution(&api.latency));
             all.add("request_errors", api.name, count(&api.errors));
@@ -489,7 +511,7 @@ impl Metrics {
         all.add("group_rebalances", "", count(&self.group_rebalances));
         all.add("journal_group_write_seconds", "", distribution(&self.journal_groups.seconds));
         all.add("journal_group_bytes", "", distribution(&self.journal_groups.bytes));
-        for (name, values) in self.sources.read() {
+        for (name, values) in self.polled(false) {
             for (label, value) in values {
                 all.add(name, &label, Reading::Number(value));
             }
@@ -559,6 +581,44 @@ mod tests {
             assert!(text.contains(line), "{line} is missing in:\n{text}");
         }
         assert!((metrics.read("memory_used_bytes") - 12.0).abs() < f64::EPSILON);
+    }
+
+    #[derive(Debug)]
+    struct Named;
+
+    impl MetricsSource for Named {
+        fn read(&self, samples: &mut Vec<Sample>) {
+            for name in ["group_lag", "table_lag_seconds", "tenant_limit_used_ratio"] {
+                samples.push(Sample::labelled(name, "secret-1", 0.5));
+                samples.push(Sample::labelled(name, "secret-2", 0.25));
+            }
+        }
+
+        fn write_foreign(&self, text: &mut String) {
+            text.push_str("kafka_client_sent{topic=\"secret\"} 1\n");
+        }
+    }
+
+    #[test]
+    fn without_names_each_metric_has_one_value_for_all_of_them() {
+        let metrics = Metrics::new(2_000);
+        metrics.add_source(Box::new(Named));
+        metrics.add_source(Box::new(Fixed));
+        metrics.topic("secret", "a").appended(7, 1);
+        metrics.topic("", "secret").appended(3, 1);
+        metrics.forget_topic("", "secret");
+        let text = metrics.encode_without_names();
+        assert!(!text.contains("secret") && text.ends_with("# EOF\n"), "{text}");
+        for line in [
+            "strandline_topic_in_bytes_total{topic=\"_other\"} 10.0",
+            "strandline_tenant_in_bytes_total{tenant=\"_other\"} 7.0",
+            "strandline_group_lag{group=\"_other\"} 0.75",
+            "strandline_table_lag_seconds{topic=\"_other\"} 0.5",
+            "strandline_tenant_limit_used_ratio{tenant=\"_other\"} 0.5",
+            "strandline_memory_used_bytes{pool=\"responses\"} 7.0",
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line} is missing in:\n{text}");
+        }
     }
 
     #[test]

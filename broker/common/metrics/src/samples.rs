@@ -56,7 +56,10 @@ impl<S: MetricsSource> MetricsSource for Arc<S> {
     }
 }
 
-/// All sources, as one collector of the registry.
+/// Values by metric and label.
+pub(super) type Values = BTreeMap<&'static str, BTreeMap<String, f64>>;
+
+/// All sources.
 #[derive(Debug, Default)]
 pub(super) struct Sources {
     sources: RwLock<Vec<Box<dyn MetricsSource>>>,
@@ -72,12 +75,12 @@ impl Sources {
     }
 
     /// The values of all sources by metric; values with the same metric and label are added.
-    pub(super) fn read(&self) -> BTreeMap<&'static str, BTreeMap<String, f64>> {
+    pub(super) fn read(&self) -> Values {
         let mut samples = Vec::new();
         for source in self.sources.read().iter() {
             source.read(&mut samples);
         }
-        let mut by_name: BTreeMap<&'static str, BTreeMap<String, f64>> = BTreeMap::new();
+        let mut by_name = Values::new();
         for sample in samples {
             *by_name.entry(sample.name).or_default().entry(sample.label).or_default() +=
                 sample.value;
@@ -86,9 +89,13 @@ impl Sources {
     }
 }
 
-impl Collector for Sources {
+/// The values of one scrape.
+#[derive(Debug)]
+pub(super) struct Scraped(pub(super) Values);
+
+impl Collector for Scraped {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        for (name, values) in self.read() {
+        for (name, values) in &self.0 {
             let declared = find(name);
             debug_assert!(declared.is_some(), "metric `{name}` is not declared");
             let Some(declared) = declared else { continue };
@@ -115,7 +122,7 @@ impl Collector for Sources {
                 continue;
             }
             for (label, value) in values {
-                put(family.encode_family(&[(declared.label, label)])?, value)?;
+                put(family.encode_family(&[(declared.label, label.as_str())])?, *value)?;
             }
         }
         Ok(())

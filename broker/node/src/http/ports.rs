@@ -8,7 +8,7 @@ use axum::http::header;
 use axum::middleware::Next;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
-use axum::{Json, Router, middleware};
+use axum::{Extension, Json, Router, middleware};
 use strandline_admin_api::types::ICEBERG_PATH;
 use strandline_admin_api::{KAFKA_PATH, REGISTRY_PATH, openapi};
 use strandline_broker::api::Listener;
@@ -19,7 +19,7 @@ use strandline_supervisor::Phase;
 use tokio::net::TcpListener;
 
 use super::connections::Connection;
-use super::guard::Guard;
+use super::guard::{Guard, Names};
 use super::listener::{AdminListener, Peer};
 use super::{console, iceberg, kafka, pages, probes, records, registry, v1};
 use crate::StartError;
@@ -225,9 +225,15 @@ fn serve(process: &Process, listener: AdminListener, router: Router) {
     });
 }
 
-async fn metrics_text(State(process): State<Arc<Process>>) -> impl IntoResponse {
+async fn metrics_text(
+    State(process): State<Arc<Process>>,
+    Extension(names): Extension<Names>,
+) -> impl IntoResponse {
     (
         [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")],
-        process.metrics.encode(),
+        match names {
+            Names::Shown => process.metrics.encode(),
+            Names::Hidden => process.metrics.encode_without_names(),
+        },
     )
 }

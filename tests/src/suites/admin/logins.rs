@@ -7,11 +7,12 @@ use strandline_harness::broker::Broker;
 use strandline_harness::wait::wait_until;
 
 use super::api::{Api, TIMEOUT};
-use super::site::Site;
+use super::site::{SECRET, Site};
 use crate::suite::Run;
 
 pub(super) fn run(run: &mut Run, site: &mut Site) {
     run.check("health, version and metrics are open", open_pages(site));
+    run.check("names in the metrics need a login", names_in_metrics(site));
     run.check("a clone needs rights on both topics", clone_rights(site));
     run.check("a tenant manages its own topics", tenant(site));
     run.check("the tier's objects are selected by tenant", objects_of_tenant(site));
@@ -21,6 +22,7 @@ pub(super) fn run(run: &mut Run, site: &mut Site) {
     );
     run.check("commands on the broker's machine need no login", local_commands(site));
     run.check("admin.anonymous opens the older routes", anonymous_access(site));
+    run.check("a listed network gets the names in the metrics", listed_network(site));
 }
 
 fn open_pages(site: &Site) -> Result<()> {
@@ -31,6 +33,43 @@ fn open_pages(site: &Site) -> Result<()> {
     for login in ["Basic YWRtaW46d3Jvbmc=", "Local wrong", "Bearer wrong"] {
         let api = site.anonymous().with(&format!("Authorization: {login}"));
         api.expect(401, "GET /v1/topics", &Value::Null)?;
+    }
+    Ok(())
+}
+
+fn shows_names(api: &Api) -> Result<bool> {
+    let answer = api.send("GET /metrics", "")?;
+    let has_traffic = answer.body.contains("strandline_topic_in_bytes_total{");
+    ensure!(answer.status == 200 && has_traffic, "{answer:?}");
+    Ok(answer.body.contains(SECRET))
+}
+
+fn names_in_metrics(site: &Site) -> Result<()> {
+    ensure!(!shows_names(&site.anonymous())?, "anybody gets the names");
+    ensure!(shows_names(&site.user("operator"))?, "an operator gets no names");
+    let wrong = site.anonymous().login("operator", "wrong");
+    for (api, status) in [(wrong, 401), (site.user("nobody"), 403), (site.user("acme/admin"), 403)]
+    {
+        let answer = api.send("GET /metrics", "")?;
+        ensure!(answer.status == status, "{answer:?}");
+    }
+    Ok(())
+}
+
+/// The broker still has `admin.anonymous`, which is no login.
+fn listed_network(site: &mut Site) -> Result<()> {
+    for (networks, is_listed) in [("10.0.0.0/8", false), ("10.0.0.0/8,127.0.0.0/8", true)] {
+        site.broker.stop()?;
+        site.broker
+            .start_again_with(|options| options.set("metrics.allowed.networks", networks))?;
+        wait_until("the topic has metrics", TIMEOUT, || {
+            Ok(site.user("admin").send("GET /metrics", "")?.body.contains(SECRET))
+        })?;
+        for api in [site.anonymous(), site.anonymous().with("Authorization: Unknown")] {
+            ensure!(shows_names(&api)? == is_listed, "the names are wrong for {networks}");
+        }
+        let page = site.anonymous().with("Origin: https://shop.example");
+        ensure!(!shows_names(&page)?, "a foreign web page gets the names");
     }
     Ok(())
 }

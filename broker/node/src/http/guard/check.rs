@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::to_bytes;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use strandline_admin_api::types::ICEBERG_PATH;
@@ -31,16 +31,29 @@ const REQUEST_COST: usize = 5;
 
 pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Whether `/metrics` shows the names of tenants, topics and groups to the sender of a request.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::http) enum Names {
+    Shown,
+    Hidden,
+}
+
 impl Guard {
     /// Gives a request a [`Client`](strandline_admin_api::Client) that acts as its sender.
     pub(in crate::http) async fn check(
         State((guard, process)): State<(Self, Arc<Process>)>,
         ConnectInfo(peer): ConnectInfo<Peer>,
-        request: Request,
+        mut request: Request,
         next: Next,
     ) -> Response {
         let path = request.uri().path();
-        if OPEN.contains(&path) || (path == "/metrics" && guard.tls.is_none()) {
+        if path == "/metrics"
+            && let Some(names) = guard.open_metrics(&peer, request.headers())
+        {
+            request.extensions_mut().insert(names);
+            return next.run(request).await;
+        }
+        if OPEN.contains(&path) {
             let token = guard.local_token.as_ref().filter(|_| path == "/version");
             let hint = token.and_then(|token| token.header(peer.address.ip()));
             let mut response = next.run(request).await;
@@ -54,6 +67,18 @@ impl Guard {
             _ => pages::failure,
         };
         guard.pass(process, &peer, (request, next), failure).await
+    }
+
+    /// What `/metrics` shows without a check of the sender. `None` if it needs one.
+    fn open_metrics(&self, peer: &Peer, headers: &HeaderMap) -> Option<Names> {
+        let (host, has_tls) = (peer.address.ip(), self.tls.is_some());
+        // A foreign web page could use a browser in a listed network.
+        let is_listed = self.metrics_networks.iter().any(|network| network.contains(host))
+            && self.origins.check(headers, host, has_tls).is_ok();
+        if is_listed || !(has_tls || self.is_cluster_secured) {
+            return Some(Names::Shown);
+        }
+        (!has_tls && !headers.contains_key(header::AUTHORIZATION)).then_some(Names::Hidden)
     }
 
     /// The same on the registry's own port, where no page is open.
@@ -116,7 +141,10 @@ async fn serve(session: Session, peer: &Peer, request: Request, next: Next) -> R
     }
     let (mut head, body) = request.into_parts();
     match head.uri.path() {
-        "/metrics" => require(&visitor, Operation::Describe)?,
+        "/metrics" => {
+            require(&visitor, Operation::Describe)?;
+            head.extensions.insert(if visitor.is_guest { Names::Hidden } else { Names::Shown });
+        }
         path if path.starts_with("/panic/") => require(&visitor, Operation::Alter)?,
         _ => {}
     }

@@ -24,11 +24,12 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use strandline_admin_api::{Code, Problem, Result};
 use strandline_security::{Authenticator, Principal, Proxies, ServerTls};
-use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTHORIZER_CLASS_NAME, LISTENER_SECURITY_PROTOCOL_MAP};
 use strandline_settings::listeners::{ADMIN, HTTP};
-use strandline_settings::own_settings::{ADMIN_ANONYMOUS, TENANT_USERS};
+use strandline_settings::own_settings::{ADMIN_ANONYMOUS, METRICS_ALLOWED_NETWORKS, TENANT_USERS};
+use strandline_settings::{AddressRange, Settings};
 
+pub(super) use self::check::Names;
 use self::credentials::{Credentials, Refusal};
 use self::local_token::LocalToken;
 use self::origin::Origins;
@@ -52,6 +53,8 @@ pub(super) struct Guard {
     /// Whether a client listener asks for a login, or an authorizer is set.
     is_cluster_secured: bool,
     admits_anonymous: bool,
+    /// `metrics.allowed.networks`.
+    metrics_networks: Arc<[AddressRange]>,
     users_have_tenants: bool,
     local_token: Option<Arc<LocalToken>>,
     origins: Arc<Origins>,
@@ -71,6 +74,8 @@ impl Guard {
     ) -> Result<Self, String> {
         let mut guard = Self::named(ADMIN, settings, Origins::new(settings), clients, stages)?;
         guard.admits_anonymous = settings.get(&ADMIN_ANONYMOUS);
+        let networks = settings.get(&METRICS_ALLOWED_NETWORKS);
+        guard.metrics_networks = networks.iter().filter_map(|it| AddressRange::parse(it)).collect();
         guard.local_token = (guard.is_cluster_secured && guard.tls.is_none())
             .then(|| Arc::new(LocalToken::create(&settings.data_dir(), address)));
         Ok(guard)
@@ -116,6 +121,7 @@ impl Guard {
             client_authenticator,
             is_cluster_secured,
             admits_anonymous: false,
+            metrics_networks: Arc::default(),
             users_have_tenants: settings.get(&TENANT_USERS),
             local_token: None,
             origins: Arc::new(origins),
