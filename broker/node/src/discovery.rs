@@ -18,6 +18,7 @@
 //! was taken and not used is lost, which is harmless.
 
 use std::net::{IpAddr, UdpSocket};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +33,7 @@ use strandline_settings::broker_settings::NODE_ID;
 use strandline_settings::own_settings::{
     CLUSTER_ID, CLUSTER_JOIN, CLUSTER_LISTENER, TIER_CREATE_BUCKET,
 };
+use strandline_supervisor::host::file_io;
 use strandline_tiering::store::classify::{class_of, classify};
 use strandline_tiering::store::get_all;
 use strandline_tiering::transfer::open_new;
@@ -40,9 +42,9 @@ use strandline_transport::{Authority, Certificates};
 
 use crate::StartError;
 use crate::cluster::{advertised_address, bootstrap, certificates_dir, open_certificates};
-use crate::discovery_reconciler;
+use crate::{discovery_reconciler, private_file};
 
-pub(crate) const AUTHORITY: &str = "authority";
+const AUTHORITY: &str = "authority";
 const FOUNDER: &str = "founder ";
 const NODES: &str = "nodes";
 const OBJECT_BYTES_MAX: u64 = 64 << 10;
@@ -70,6 +72,8 @@ const WAIT_LOG_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct Discovery {
     pub(crate) url: String,
     store: Arc<dyn ObjectStore>,
+    /// The path of a store that is a directory.
+    directory: Option<PathBuf>,
     /// [`FOUND_CLUSTER_AFTER`], but for tests.
     found_cluster_after: Duration,
 }
@@ -99,7 +103,17 @@ impl Discovery {
         let location: StoreLocation = url.parse().map_err(failed)?;
         let options = StoreOptions { create_missing: true, ..StoreOptions::default() };
         let store = open_store(&location, &options, clock).await.map_err(failed)?;
-        Ok(Some(Self { url, store, found_cluster_after: FOUND_CLUSTER_AFTER }))
+        let directory = match location {
+            StoreLocation::Directory(path) => Some(path),
+            _ => None,
+        };
+        // The file may be a copy, or from a version that left its mode to the umask.
+        if let Some(path) = directory.as_ref().map(|directory| directory.join(AUTHORITY))
+            && let Err(error) = file_io(move || private_file::restrict(&path)).await
+        {
+            tracing::warn!("cannot give the CA's key, `{AUTHORITY}` in {url}, mode 600: {error}");
+        }
+        Ok(Some(Self { url, store, directory, found_cluster_after: FOUND_CLUSTER_AFTER }))
     }
 
     /// Gives this broker its id, its certificate and the addresses that it joins. Waits for the founder, and for a store
@@ -163,7 +177,7 @@ impl Discovery {
     /// # Errors
     /// If the store cannot be used, or is another cluster's.
     pub(crate) async fn publish(&self, node: u64, authority: &Authority) -> Result<(), StartError> {
-        if self.create(AUTHORITY, record(node, authority)).await?
+        if self.put_authority(node, authority, PutMode::Create).await?
             || self
                 .authority()
                 .await?
@@ -186,9 +200,7 @@ impl Discovery {
         node: u64,
         authority: &Authority,
     ) -> Result<(), StartError> {
-        let key = Path::from(AUTHORITY);
-        let stored = self.store.put(&key, record(node, authority).into()).await;
-        stored.map_err(|error| failed(&self.url, classify("put", &key, error)))?;
+        self.put_authority(node, authority, PutMode::Overwrite).await?;
         for key in self.nodes().await?.into_iter().map(node_key) {
             let deleted = self.store.delete(&key).await;
             deleted.map_err(|error| failed(&self.url, classify("delete", &key, error)))?;
@@ -262,7 +274,7 @@ impl Discovery {
             authority.issue(founder, &certificates_dir(settings))?;
             begin_founding(settings, authority.cluster_id())?;
             // Another broker may be first.
-            if self.create(AUTHORITY, record(founder, &authority)).await? {
+            if self.put_authority(founder, &authority, PutMode::Create).await? {
                 return Ok(Founded { founder, authority });
             }
         }
@@ -356,10 +368,34 @@ impl Discovery {
 
     /// Returns whether the object was created: false if there is one.
     pub(crate) async fn create(&self, key: &str, text: String) -> Result<bool, StartError> {
-        let key = Path::from(key);
-        match self.store.put_opts(&key, text.into(), PutMode::Create.into()).await {
+        self.put(key, text, PutMode::Create).await
+    }
+
+    /// Returns whether it was stored. The store would create a file that everybody can read.
+    pub(crate) async fn put_authority(
+        &self,
+        founder: u64,
+        authority: &Authority,
+        mode: PutMode,
+    ) -> Result<bool, StartError> {
+        let text = record(founder, authority);
+        let Some(directory) = self.directory.clone() else {
+            return self.put(AUTHORITY, text, mode).await;
+        };
+        let replaces = mode == PutMode::Overwrite;
+        let written = file_io(move || private_file::write(&directory, AUTHORITY, &text, replaces));
+        written.await.map_err(|error| {
+            let error =
+                object_store::Error::Generic { store: "LocalFileSystem", source: error.into() };
+            failed(&self.url, classify("put", AUTHORITY, error))
+        })
+    }
+
+    async fn put(&self, key: &str, text: String, mode: PutMode) -> Result<bool, StartError> {
+        let (key, creates) = (Path::from(key), mode == PutMode::Create);
+        match self.store.put_opts(&key, text.into(), mode.into()).await {
             Ok(_) => Ok(true),
-            Err(error) if class_of(&error) == StoreFaultClass::Exists => Ok(false),
+            Err(error) if creates && class_of(&error) == StoreFaultClass::Exists => Ok(false),
             Err(error) => Err(failed(&self.url, classify("put", &key, error))),
         }
     }
@@ -381,7 +417,7 @@ fn is_founding(settings: &Settings, cluster_id: Uuid) -> bool {
 }
 
 /// The content of `authority`.
-pub(crate) fn record(founder: u64, authority: &Authority) -> String {
+fn record(founder: u64, authority: &Authority) -> String {
     format!("{FOUNDER}{founder}\n{}", authority.to_pem())
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use object_store::PutMode;
 use strandline_protocol::Uuid;
 use strandline_settings::Settings;
 use strandline_supervisor::{Job, JobSpec, Supervisor};
@@ -16,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::StartError;
 use crate::cluster::{advertised_address, certificates_dir, open_certificates};
-use crate::discovery::{AUTHORITY, Discovery, node_key, record};
+use crate::discovery::{Discovery, node_key};
 use crate::stages::{Readiness, Stages};
 
 /// Time between two checks of the authority. A broker that founds a cluster waits longer.
@@ -128,7 +129,7 @@ impl DiscoveryReconciler {
         if founded.is_none() {
             let authority = Authority::open(&dir)?;
             // Last, because brokers that join wait for it. Another member may be first.
-            if self.store.create(AUTHORITY, record(self.node, &authority)).await? {
+            if self.store.put_authority(self.node, &authority, PutMode::Create).await? {
                 tracing::warn!(
                     "restored the cluster's discovery objects in {}: they had been deleted",
                     self.store.url

@@ -1,6 +1,7 @@
 //! Brokers that start at the same moment, and are killed on the way.
 
 use std::collections::BTreeSet;
+use std::os::unix::fs::PermissionsExt as _;
 use std::pin::pin;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
@@ -50,7 +51,12 @@ fn settings(dir: &std::path::Path, broker: u16, more: &[&str]) -> Settings {
 
 fn discovery(store: &Arc<InMemory>) -> Discovery {
     let store: Arc<dyn ObjectStore> = Arc::<InMemory>::clone(store);
-    Discovery { url: "s3://test".to_owned(), store, found_cluster_after: Duration::from_millis(5) }
+    Discovery {
+        url: "s3://test".to_owned(),
+        store,
+        directory: None,
+        found_cluster_after: Duration::from_millis(5),
+    }
 }
 
 /// Checks the store once, as every member does while it runs.
@@ -61,7 +67,7 @@ async fn keep(discovery: &Discovery, settings: &Arc<Settings>) {
 }
 
 /// A broker that is started until it is in: killed a few times first, at any point.
-async fn start(discovery: Discovery, broker: u16, dir: std::path::PathBuf, seed: u64) -> Settings {
+async fn start(discovery: Discovery, broker: u16, dir: PathBuf, seed: u64) -> Settings {
     let mut random = SmallRng::seed_from_u64(seed ^ u64::from(broker));
     let mut kills: u32 = random.random_range(0..4);
     loop {
@@ -197,6 +203,7 @@ impl Deficient {
         Discovery {
             url: "s3://test".to_owned(),
             store: Arc::new(store),
+            directory: None,
             found_cluster_after: Duration::ZERO,
         }
     }
@@ -310,4 +317,26 @@ fn the_own_address_is_one_of_this_machine() {
     if let Some(address) = own_address() {
         UdpSocket::bind((address, 0)).unwrap();
     }
+}
+
+#[tokio::test]
+async fn only_its_owner_can_read_the_key_in_a_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    let join = format!("cluster.join=file://{}/join", dir.path().display());
+    let (settings, file) = (settings(dir.path(), 1, &[&join]), dir.path().join("join/authority"));
+    let open = || Discovery::open(&settings, Arc::new(SystemClock::default()));
+    let mode = || file.metadata().unwrap().permissions().mode() & 0o777;
+    let [first, second] =
+        ["a", "b"].map(|name| Authority::create(&dir.path().join(name), random_id()).unwrap());
+    let store = open().await.unwrap().unwrap();
+    store.publish(1, &first).await.unwrap();
+    assert_eq!(mode(), 0o600);
+    store.publish(1, &second).await.unwrap_err();
+    store.take_over(2, &second).await.unwrap();
+    assert_eq!((store.authority().await.unwrap().unwrap().founder, mode()), (2, 0o600));
+    assert_eq!(std::fs::read_dir(dir.path().join("join")).unwrap().count(), 1);
+
+    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o644)).unwrap();
+    open().await.unwrap();
+    assert_eq!(mode(), 0o600);
 }

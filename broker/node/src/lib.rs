@@ -32,6 +32,7 @@ mod node;
 mod own_health;
 pub mod password_request;
 mod predecessor;
+mod private_file;
 mod stages;
 mod start_error;
 mod tenant_endpoint;
