@@ -26,7 +26,7 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /programs/ /usr/bin/
 RUN echo 'strandline:x:10001:10001::/var/lib/strandline:/sbin/nologin' >>/etc/passwd \
     && echo 'strandline:x:10001:' >>/etc/group \
-    && install -d -m 750 -o 10001 -g 10001 /var/lib/strandline
+    && install -d -m 750 -o 10001 -g 10001 /var/lib/strandline /var/lib/kafka/data /bitnami/kafka
 ENV STRANDLINE_DATA_DIR=/var/lib/strandline STRANDLINE_ADMIN_LISTENER=0.0.0.0:9644 \
     STRANDLINE_KAFKA_VARIABLES=true
 EXPOSE 9092/tcp 9192/tcp 9192/udp 9193/udp 9644/tcp

@@ -39,9 +39,14 @@ pub(super) enum Meaning {
     Cluster,
 }
 
-/// `None` for a variable that is ignored without a warning.
+/// `None` if it is not one of Kafka's variables.
+pub(super) fn without_prefix(variable: &str) -> Option<&str> {
+    variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"))
+}
+
+/// `None` for a variable that is read elsewhere, or ignored without a warning.
 pub(super) fn meaning(variable: &str, text: &str) -> Option<Meaning> {
-    let name = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"))?;
+    let name = without_prefix(variable)?;
     if name == "OPTS" && text.contains("java.security.auth.login.config") {
         return Some(Meaning::Ignored("JAAS files are not read; see plain.sasl.jaas.config"));
     }
@@ -64,9 +69,7 @@ pub(super) fn meaning(variable: &str, text: &str) -> Option<Meaning> {
     let (name, text) = translated(name, text);
     let is_kafkas = |(_, setting): &Found| OWN.iter().all(|own| own.name != setting.name);
     Some(match find_variable(&name).filter(is_kafkas) {
-        Some((_, setting)) if setting.name == DATA_DIR.name => {
-            Meaning::Ignored("mount a volume at /var/lib/strandline to keep the data")
-        }
+        Some((_, setting)) if setting.name == DATA_DIR.name => return None,
         Some(found) => Meaning::Setting(found, text),
         None => {
             let reason = reason_without_meaning(&name.to_ascii_lowercase().replace('_', "."));
@@ -177,7 +180,7 @@ mod tests {
         assert_eq!(in_image(silent).unwrap().1, [""; 0]);
         for (variable, reason) in [
             ("KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181", "no ZooKeeper"),
-            ("KAFKA_LOG_DIRS=/var/lib/kafka/data", "mount a volume"),
+            ("KAFKA_LOG_DIRS=/no-such-volume/data", "no volume"),
             ("KAFKA_OPTS=-Djava.security.auth.login.config=/jaas", "JAAS"),
             ("KAFKA_THREADS=many", "not one of Kafka's"),
         ] {
@@ -185,6 +188,33 @@ mod tests {
             assert!(matches!(&warnings[..], [only] if only.contains(reason)), "{warnings:?}");
             assert_eq!(settings.place(&DATA_DIR), None);
         }
+    }
+
+    #[test]
+    fn kafkas_volume_replaces_the_data_directory_of_the_image() {
+        let dir = tempfile::tempdir().unwrap();
+        let shown = dir.path().display();
+        let block = format!("STRANDLINE_DATA_DIR={shown}/own KAFKA_LOG_DIRS={shown}");
+        let (settings, warnings) = in_image(&block).unwrap();
+        assert_eq!((settings.data_dir(), warnings), (dir.path().join("strandline"), Vec::new()));
+        assert_eq!(load(&block).unwrap().0.data_dir(), dir.path().join("own"));
+    }
+
+    #[test]
+    fn a_new_broker_that_would_meet_others_through_zookeeper_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = format!("STRANDLINE_DATA_DIR={}", dir.path().display());
+        let with = |more: &str| in_image(&format!("{data} KAFKA_ZOOKEEPER_CONNECT=z:2181 {more}"));
+        with("KAFKA_BROKER_ID=1 KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1").unwrap();
+        let signs = ["KAFKA_BROKER_ID=2", "KAFKA_CFG_OFFSETS_TOPIC_REPLICATION_FACTOR=3"];
+        for sign in signs {
+            let error = with(sign).unwrap_err().to_string();
+            assert!(error.contains("STRANDLINE_CLUSTER_JOIN"), "{error}");
+            with(&format!("{sign} STRANDLINE_CLUSTER_LISTENER=:9192")).unwrap();
+            in_image(&format!("{data} {sign}")).unwrap();
+        }
+        std::fs::create_dir(dir.path().join("journal")).unwrap();
+        with(&signs.join(" ")).unwrap();
     }
 
     #[test]

@@ -39,6 +39,8 @@ mod java_regex;
 mod kafka_listeners;
 mod kafka_only;
 pub mod kafka_variables;
+mod kafka_volume;
+mod kafka_zookeeper;
 pub mod listeners;
 mod loader;
 mod machine;

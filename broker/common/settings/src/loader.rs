@@ -6,13 +6,15 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::broker_settings::{
-    ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, GROUP_MAX_SESSION_TIMEOUT_MS,
+    ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, DATA_DIR, GROUP_MAX_SESSION_TIMEOUT_MS,
     GROUP_MIN_SESSION_TIMEOUT_MS, LISTENER_SECURITY_PROTOCOL_MAP, LISTENERS,
     REPLICA_LAG_TIME_MAX_MS,
 };
 use super::file;
 use super::kafka_only::{is_kafka_only, reason_without_meaning};
 use super::kafka_variables::{self, Meaning};
+use super::kafka_volume::{self, Choice};
+use super::kafka_zookeeper::ZooKeeper;
 use super::listeners::{ADMIN, HTTP, ListenerAddress};
 use super::machine::Machine;
 use super::own_settings::{
@@ -126,12 +128,20 @@ pub struct Loader {
     warnings: Vec<String>,
     /// The variable of Kafka that makes this broker one of several.
     kafka_cluster: Option<Place>,
+    zookeeper: ZooKeeper,
 }
 
 impl Loader {
     /// Starts from the defaults of `profile` on `machine`.
     pub fn new(profile: Profile, machine: Machine) -> Self {
-        Self { profile, machine, given: AllGiven::new(), warnings: Vec::new(), kafka_cluster: None }
+        Self {
+            profile,
+            machine,
+            given: AllGiven::new(),
+            warnings: Vec::new(),
+            kafka_cluster: None,
+            zookeeper: ZooKeeper::default(),
+        }
     }
 
     /// Takes the assignments of a TOML file. `path` is only for messages.
@@ -187,6 +197,7 @@ impl Loader {
         }
         if switch.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
             self.kafka_variables(&variables)?;
+            self.kafka_volume(&variables);
         }
         Ok(())
     }
@@ -194,6 +205,7 @@ impl Loader {
     fn kafka_variables(&mut self, variables: &BTreeMap<String, String>) -> Result<(), ConfigError> {
         for (variable, text) in variables {
             let place = Place::KafkaVariable(variable.clone());
+            self.zookeeper.read(variable, text);
             match kafka_variables::meaning(variable, text) {
                 Some(Meaning::Setting((name, setting), text)) => {
                     self.give(name, setting, &text, place)?
@@ -217,6 +229,20 @@ impl Loader {
             self.given.insert(LISTENERS.name.into(), given);
         }
         Ok(())
+    }
+
+    /// The image sets `STRANDLINE_DATA_DIR` itself, so Kafka's volume takes precedence over it.
+    fn kafka_volume(&mut self, variables: &BTreeMap<String, String>) {
+        let configured = Settings::new(self.profile, self.machine, self.given.clone()).data_dir();
+        let Some((variable, choice)) = kafka_volume::choose(variables, &configured) else { return };
+        let place = Place::KafkaVariable(variable.to_owned());
+        match choice {
+            Choice::Use(dir) => {
+                let value = Value::Text(dir.display().to_string());
+                self.given.insert(DATA_DIR.name.into(), Given { value, place });
+            }
+            Choice::Keep(reason) => self.warnings.push(format!("{place} has no effect: {reason}")),
+        }
     }
 
     /// Reads `NAME=VALUE` of `--set`. The last one of a name wins.
@@ -282,6 +308,7 @@ impl Loader {
                  remove the variable if this is the only broker"
             )));
         }
+        self.zookeeper.check(&settings).map_err(ConfigError::Conflict)?;
         check_together(&settings).map_err(ConfigError::Conflict)?;
         Ok(settings)
     }

@@ -67,7 +67,10 @@ impl Engine {
         for (field, value) in self.fields(image).as_object().into_iter().flatten() {
             spec[field] = value.clone();
         }
-        (spec["name"], spec["hostname"], spec["mounts"]) = (json!(name), json!(name), json!([]));
+        (spec["name"], spec["hostname"]) = (json!(name), json!(name));
+        if spec["mounts"].is_null() {
+            spec["mounts"] = json!([]);
+        }
         self.script("engine.py", name, &spec)
     }
 
