@@ -21,7 +21,7 @@ use crate::simulator::trace::{fail, has_failed};
 pub(super) const RECENT_COPY: History =
     History { name: "recent-copy", run: || recent_copy(level::MAX) };
 pub(super) const RECENT_COPY_UNFINALIZED: History =
-    History { name: "recent-copy-unfinalized", run: || recent_copy(level::MAX - 1) };
+    History { name: "recent-copy-unfinalized", run: || recent_copy(level::UNIQUE_TERMS - 1) };
 pub(super) const RECENT_COPY_CUT_OFF: History =
     History { name: "recent-copy-cut-off", run: recent_copy_cut_off };
 
