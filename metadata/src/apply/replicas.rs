@@ -63,6 +63,10 @@ impl Image {
         if *current.unwrap_or(&partition.replicas) == target {
             return Ok(Reply::Done);
         }
+        // An operator who removes replicas has chosen their number.
+        if reason == MoveReason::Requested && target.len() < partition.replication_factor() {
+            self.topology.forget_growth_target(&command.topic_id);
+        }
         self.change_partition(&command.topic_id, command.partition, false, |_, partition| {
             controller::reassign(partition, target, (reason, index));
         });

@@ -418,3 +418,40 @@ proptest! {
         prop_assert_eq!((&settled.replicas, &settled.reassignment), (wanted, &None));
     }
 }
+
+#[test]
+fn a_growth_target_needs_its_topic_and_ends_when_an_operator_removes_replicas() {
+    let mut metadata = cluster();
+    let mut apply = |command: crate::Command| {
+        let outcome = metadata.apply(1, incarnation(1), command);
+        (outcome, metadata.topology().growth_target(&TOPIC))
+    };
+    let target = |topic_id| SetConfigs::growth_targets([(topic_id, Some(4))]).into();
+    assert_eq!(apply(target(Uuid([8; 16]))), (Err(Refusal::UnknownTopic), None));
+    assert_eq!(apply(target(TOPIC)), (Ok(Reply::Done), Some(4)));
+    for (replicas, expected) in [(vec![1, 3, 2], Some(4)), (vec![1, 3], None)] {
+        let command = ReassignPartition {
+            topic_id: TOPIC,
+            partition: 0,
+            partition_epoch: partition(&metadata).partition_epoch,
+            replicas: Some(replicas),
+            reason: MoveReason::Requested.number(),
+        };
+        metadata.apply(1, incarnation(1), command.into()).unwrap();
+        assert_eq!(metadata.topology().growth_target(&TOPIC), expected);
+    }
+}
+
+#[test]
+fn a_deleted_topic_keeps_its_growth_target_until_it_is_forgotten() {
+    let mut metadata = cluster();
+    let commands: [(crate::Command, _); 3] = [
+        (SetConfigs::growth_targets([(TOPIC, Some(4))]).into(), Some(4)),
+        (DeleteTopic { topic_id: TOPIC, is_forced: false }.into(), Some(4)),
+        (ForgetTopic { topic_id: TOPIC }.into(), None),
+    ];
+    for (command, expected) in commands {
+        metadata.apply(1, incarnation(1), command).unwrap();
+        assert_eq!(metadata.topology().growth_target(&TOPIC), expected);
+    }
+}

@@ -235,6 +235,11 @@ impl Image {
         }
         let created = self.create_topic(index, topic)?;
         self.tables.change_deleted(|topics| topics.remove(&topic_id));
+        // A clone grows like its original. An undeleted topic has kept its own target.
+        let original = origins.first().filter(|_| note.former.is_none());
+        if let Some(target) = original.and_then(|id| self.topology.growth_target(id)) {
+            self.topology.set_growth_target(topic_id, target);
+        }
         self.topology.clones.extend(origins.iter().map(|origin| (*origin, topic_id)));
         let topic = self.topology.topics.get_mut(&topic_id).expect("it was just created");
         let topic = Arc::make_mut(topic);
@@ -291,11 +296,18 @@ impl Image {
         // A repeat finds nothing, which is what it wanted.
         self.tables.change_deleted(|topics| topics.remove(&command.topic_id));
         self.topology_changed |= self.topology.forget_predecessors(&command.topic_id);
+        // The topic may have been undeleted meanwhile.
+        if self.topology.topic(&command.topic_id).is_none() {
+            self.topology_changed |= self.topology.forget_growth_target(&command.topic_id);
+        }
         Ok(Reply::Done)
     }
 
     pub(super) fn set_configs(&mut self, command: SetConfigs) -> Outcome {
         self.check_tenant_link(&command)?;
+        if self.topology.lacks_growing_topic(&command) {
+            return Err(Refusal::UnknownTopic);
+        }
         if command.resource_type == resource_type::TOPIC {
             let topic = self.topology.topic_by_name(&command.tenant, &command.resource_name);
             let topic = topic.ok_or(Refusal::UnknownTopic)?;

@@ -3,7 +3,8 @@
 //!
 //! In this order, and as far as the [`Pace`] allows:
 //!
-//! 1. Restored topics get their former number of replicas back.
+//! 1. Restored topics get their former number of replicas back, and topics that were created in a
+//!    smaller cluster get the default number.
 //! 2. Brokers that are drained or were removed lose their replicas to others.
 //! 3. Replicas that share a rack move to other racks, as after the outage of a zone. Each of a
 //!    topic's `leader.zones` gets a replica, as far as there are enough.
@@ -60,8 +61,8 @@ pub struct BalancerOptions<'a> {
     pub at_once: Option<usize>,
     /// Bytes per second that a broker sends for moves. A move is large if it takes a second.
     pub rate: u64,
-    /// Without it, replicas are only added to restored topics, moved off brokers that are drained
-    /// or were removed, and put in the order of their zones.
+    /// Without it, replicas are only added to topics that lack them, moved off brokers that are
+    /// drained or were removed, and put in the order of their zones.
     pub rebalance: bool,
     /// For topics without `leader.zones`.
     pub default_zones: &'a [String],
@@ -327,7 +328,8 @@ impl<'a> Plan<'a> {
     }
 
     fn add_topic(&mut self, topic: &'a Topic) {
-        let wanted = self.topology.pending_replication_factor(&topic.id).unwrap_or(0);
+        let pending = self.topology.pending_replication_factor(&topic.id);
+        let wanted = pending.max(self.topology.growth_target(&topic.id)).unwrap_or(0);
         let zones = LeaderZones::new(self.topology, &topic.configs, self.options.default_zones);
         let min_isr = topic.configs.get("min.insync.replicas").and_then(|text| text.parse().ok());
         let min_isr = min_isr.unwrap_or(self.options.default_min_isr);

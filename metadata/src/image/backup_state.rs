@@ -23,6 +23,9 @@ const VERIFY_PASSED: &str = "verify.passed";
 /// The resource with the replication factors that topics have yet to reach, by topic id.
 const REPLICAS: &str = "replicas";
 
+/// The resource with the topics that have yet to reach the default number of replicas, by topic id.
+const GROWING: &str = "growing";
+
 /// The resource with the broker settings that decide what is deleted.
 const RETENTION: &str = "retention";
 
@@ -122,6 +125,44 @@ impl Topology {
     pub(crate) fn set_pending_replication_factor(&mut self, topic_id: Uuid, factor: usize) {
         let factors = self.configs_mut(resource_type::BACKUP, REPLICAS);
         factors.insert(topic_id.to_string(), factor.to_string());
+    }
+
+    /// The number of replicas that the balancer gives a topic as brokers join, if nobody has chosen
+    /// one. Unlike a [pending factor](Self::pending_replication_factor), no write waits for it.
+    pub fn growth_target(&self, topic_id: &Uuid) -> Option<usize> {
+        self.backup_value(GROWING, &topic_id.to_string())?.parse().ok()
+    }
+
+    /// The topics that have reached their [growth target](Self::growth_target), and still have it.
+    pub fn grown_topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        let targets = self.configs(resource_type::BACKUP, "", GROWING).into_iter();
+        targets.flat_map(|targets| targets.iter()).filter_map(|(id, target)| {
+            let (topic, target) = (self.topic(&id.parse().ok()?)?, target.parse().ok()?);
+            topic.partitions.iter().all(|it| it.replication_factor() >= target).then_some(topic)
+        })
+    }
+
+    pub(crate) fn set_growth_target(&mut self, topic_id: Uuid, target: usize) {
+        let targets = self.configs_mut(resource_type::BACKUP, GROWING);
+        targets.insert(topic_id.to_string(), target.to_string());
+    }
+
+    /// Returns whether the topic had one.
+    pub(crate) fn forget_growth_target(&mut self, topic_id: &Uuid) -> bool {
+        let name = topic_id.to_string();
+        self.backup_value(GROWING, &name).is_some()
+            && self.configs_mut(resource_type::BACKUP, GROWING).remove(&name).is_some()
+    }
+
+    /// Whether a command sets the growth target of a topic that does not exist. It is proposed
+    /// together with the creation, which may have been refused.
+    pub(crate) fn lacks_growing_topic(&self, command: &SetConfigs) -> bool {
+        let is_unknown = |change: &ConfigChange| {
+            change.value.is_some() && change.name.parse().is_ok_and(|id| self.topic(&id).is_none())
+        };
+        command.resource_type == resource_type::BACKUP
+            && *command.resource_name == *GROWING
+            && command.changes.iter().any(is_unknown)
     }
 
     /// The ids that a topic had before restores of its tenant.
@@ -224,6 +265,21 @@ impl SetConfigs {
             (id.to_string(), factor.map(|factor| factor.to_string()))
         };
         Self::of_backup(REPLICAS, factors.into_iter().map(text))
+    }
+
+    /// Sets or removes [growth targets](Topology::growth_target).
+    pub fn growth_targets(targets: impl IntoIterator<Item = (Uuid, Option<usize>)>) -> Self {
+        Self { resource_name: GROWING.into(), ..Self::pending_replication_factors(targets) }
+    }
+
+    /// Sets one config of a topic.
+    pub fn of_topic(topic: &Topic, name: &str, value: &str) -> Self {
+        Self {
+            resource_type: resource_type::TOPIC,
+            tenant: topic.tenant.clone(),
+            resource_name: topic.name.clone(),
+            changes: vec![ConfigChange { name: name.into(), value: Some(value.into()) }],
+        }
     }
 
     /// Sets the [predecessors](Topology::predecessors) of a topic.

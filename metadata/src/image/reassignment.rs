@@ -33,7 +33,7 @@ pub enum MoveReason {
     Disk = 4,
     /// A broker led more partitions or traffic than others, or was outside `leader.zones`.
     Leaders = 5,
-    /// A restored topic had fewer replicas than before its restore.
+    /// A topic was restored or created with fewer replicas than it is to have.
     Restored = 6,
 }
 
@@ -88,7 +88,7 @@ impl MoveReason {
             Self::Replicas => "too many replicas on one broker",
             Self::Disk => "too much data on one broker",
             Self::Leaders => "another broker should lead",
-            Self::Restored => "the topic was restored with fewer replicas",
+            Self::Restored => "the topic has too few replicas",
         }
     }
 }

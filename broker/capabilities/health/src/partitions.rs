@@ -91,11 +91,41 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
     let all = offline.chain(others).chain(undecided_tiering(topology, settings));
     let all = all.chain(outside_zones(topology, settings));
     all.filter_map(|(finding, partitions)| about_partitions(finding, topology, &partitions))
+        .chain(single_replicas(topology))
         .collect()
 }
 
-/// The topics that are not tiered although nobody has chosen that. They are older than the bucket, or
-/// a broker that did not know of it has created them.
+/// The topics with one replica in a cluster that could hold more. It is a notice, because somebody
+/// may have chosen that.
+fn single_replicas(topology: &Topology) -> Option<HealthFinding> {
+    if topology.brokers.keys().filter(|id| !topology.is_draining(**id)).count() < 2 {
+        return None;
+    }
+    let single = topology.partitions().filter(|(_, it)| it.replication_factor() == 1);
+    let mut single: Vec<TopicPartition> = single.map(|(tp, _)| tp).collect();
+    let partition_count = single.len();
+    // One partition stands for its topic, so that a large topic does not hide the others.
+    single.dedup_by_key(|tp| tp.topic_id);
+    let finding = HealthKind::UnderReplicated.finding(
+        "",
+        "They are unavailable while their broker is down, and lose records with its disk.",
+        "Add replicas with kafka-reassign-partitions.sh, unless the topics can lose their records.",
+    );
+    let finding = finding.about("single_replica").into_notice();
+    let problem = format!(
+        "{partition_count} partitions of {} topics have only one replica, although the cluster has \
+         several brokers",
+        single.len()
+    );
+    Some(HealthFinding {
+        problem,
+        partition_count,
+        ..about_partitions(finding, topology, &single)?
+    })
+}
+
+/// The topics that are not tiered although they do not say so. From level 10, the next restore point
+/// tiers nearly all of them.
 fn undecided_tiering(
     topology: &Topology,
     settings: &Settings,
@@ -103,8 +133,9 @@ fn undecided_tiering(
     let finding = HealthKind::Bucket.finding(
         "are not backed up, because their topics do not set remote.storage.enable",
         "A restore would recreate them empty.",
-        "For each topic, run: strandline topic alter TOPIC --set remote.storage.enable=true. If it \
-         needs no backup, set that config to false. tier.default.enable decides for all of them.",
+        "Finalize the upgrade if one is open, and set tier.url on all brokers. For a topic that \
+         remains, run: strandline topic alter TOPIC --set remote.storage.enable=true. If it needs \
+         no backup, set that config to false.",
     );
     let expects_backup = settings.tiers_by_default() && !settings.get(&TIER_READ_ONLY);
     let (mut own, mut of_tenants) = (Vec::new(), Vec::new());

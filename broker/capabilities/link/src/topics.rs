@@ -18,7 +18,9 @@ use strandline_protocol::messages::{DeleteRecordsRequest, DescribeConfigsRequest
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::Isolation;
 use strandline_resources::random_id;
-use strandline_security::{check_topic_name, cluster_has_store, pin_retention};
+use strandline_security::{
+    DEFAULT_REPLICAS, TopicPolicy, check_topic_name, cluster_has_store, pin_retention,
+};
 use strandline_settings::broker_settings::DEFAULT_REPLICATION_FACTOR;
 use strandline_settings::rules;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME};
@@ -226,11 +228,21 @@ impl Session {
         let is_short =
             creation.partitions.iter().any(|partition| partition.replicas.len() < wanted);
         let pending = SetConfigs::pending_replication_factors([(creation.topic_id, Some(wanted))]);
+        let growth = SetConfigs::growth_targets([(creation.topic_id, Some(DEFAULT_REPLICAS))]);
         metadata.propose(creation).await?;
-        if is_short {
+        if self.initial_replicas().is_some() {
+            // If the copy has its replicas already, the balancer only stores its minimum in sync.
+            metadata.propose(growth).await?;
+        } else if is_short {
             metadata.propose(pending).await?;
         }
         Ok(())
+    }
+
+    fn initial_replicas(&self) -> Option<usize> {
+        let (options, tenant) = (&self.inner.options, self.inner.tenant.name());
+        let topology = options.metadata.topology();
+        TopicPolicy::of(&topology, &options.settings, tenant).initial_replicas(&topology)
     }
 
     /// Whether the release of the cluster's level knows a topic config, as a rollback requires.
@@ -285,8 +297,10 @@ impl Session {
         // below this cluster's default.
         let default = self.default_replication_factor();
         let planned = self.inner.planned_replication_factor(default);
-        let factor =
-            planned.unwrap_or_else(|| source.replicas.max(default)).min(topology.brokers.len());
+        let copy = topology.topic_by_name(self.inner.tenant.name(), local).filter(|_| first > 0);
+        let least = copy.map(|copy| copy.replication_factor()).or_else(|| self.initial_replicas());
+        let factor = planned.unwrap_or_else(|| source.replicas.max(default));
+        let factor = factor.max(least.unwrap_or(1)).min(topology.brokers.len());
         Ok(place_partitions(&topology, first, count, factor, local.as_bytes())?)
     }
 

@@ -139,7 +139,9 @@ settings! {
             aliases: &["log.dirs", "log.dir"],
         };
     DEFAULT_REPLICATION_FACTOR: i32 = BrokerStatic(Same) "default.replication.factor",
-        "The replication factor of a topic whose creation request does not specify one." {
+        "The replication factor of a topic whose creation request does not specify one. If this \
+         is not set, such a topic gets a replica on each broker up to three, and gains the missing \
+         ones when brokers join. Below level 10, it gets one." {
             default: Fallback::Text("1"),
             validator: Validator::Between(1, 32_767),
         };
@@ -516,7 +518,9 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     MIN_INSYNC_REPLICAS: i32 = BrokerDynamic(Same) "min.insync.replicas",
-        "The default of the topic setting of that name." {
+        "The default of the topic setting of that name. If this is not set, a topic whose \
+         replication factor nobody has chosen gets min.insync.replicas=2 once it has three \
+         replicas." {
             default: Fallback::Text("1"),
             validator: Validator::AtLeast(1),
         };

@@ -140,6 +140,11 @@ impl Settings {
         self.tiering() && self.is_tier_default_unset()
     }
 
+    /// Whether a broker setting has a value from a file, a flag or the metadata.
+    pub fn is_set(&self, setting: &Setting) -> bool {
+        self.effective(setting).1 != ConfigSource::Default
+    }
+
     pub(super) fn is_tier_default_unset(&self) -> bool {
         self.effective(TIER_DEFAULT_ENABLE.setting()) == (Value::Bool(false), ConfigSource::Default)
     }

@@ -6,6 +6,7 @@ use strandline_metadata::controller::is_rebuilding;
 use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
+use strandline_settings::own_settings::CLUSTER_LISTENER;
 use strandline_settings::topic_settings::MIN_INSYNC_REPLICAS;
 
 /// The partitions that would reject writes with `acks=all` without a broker.
@@ -26,12 +27,14 @@ fn with_min_isr<'a>(
 ) -> impl Iterator<Item = (TopicPartition, &'a PartitionRegistration, usize)> {
     // Resolving the configs of each topic would take most of the time.
     let mut by_override = HashMap::new();
+    let can_grow = settings.get(&CLUSTER_LISTENER).is_some();
     topology.topics().flat_map(move |topic| {
         let resolved = by_override.entry(topic.configs.get(MIN_INSYNC_REPLICAS.name));
         let configured =
             *resolved.or_insert_with(|| settings.topic(&topic.configs).min_insync_replicas);
-        // A restored topic waits for the replicas that it had.
-        let pending = topology.pending_replication_factor(&topic.id).unwrap_or(0);
+        // A restored topic waits for the replicas that it had, except on a standalone broker.
+        let pending = topology.pending_replication_factor(&topic.id).filter(|_| can_grow);
+        let pending = pending.unwrap_or(0);
         (0..).zip(&topic.partitions).map(move |(number, partition)| {
             let min_isr = configured.min(partition.replication_factor().max(pending)).max(1);
             (TopicPartition { topic_id: topic.id, partition: number }, partition, min_isr)

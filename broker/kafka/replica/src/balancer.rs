@@ -7,9 +7,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use strandline_metadata::controller::{self, BalancerOptions, Load, Move, balance};
 use strandline_metadata::records::{ReassignPartition, SetConfigs};
-use strandline_metadata::{Metadata, Topology};
+use strandline_metadata::{Metadata, ProposeError, Topic, Topology};
 use strandline_metrics::topic_label;
 use strandline_protocol::Uuid;
+use strandline_security::{DEFAULT_MIN_ISR, TopicPolicy};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{AUTO_LEADER_REBALANCE_ENABLE, MIN_INSYNC_REPLICAS};
 use strandline_settings::own_settings::{
@@ -37,7 +38,7 @@ const DEBOUNCE: Duration = Duration::from_secs(1);
 const BUSY_DEBOUNCE: Duration = Duration::from_millis(100);
 const BUSY_PERIOD: Duration = Duration::from_secs(10);
 
-/// Topics whose pending replication factors one command removes.
+/// Topics whose pending replication factors or growth targets one command removes.
 const FORGOTTEN_MAX: usize = 1_000;
 
 /// The balancer of a cluster. Every broker has one; that of the metadata's leader acts.
@@ -118,6 +119,7 @@ impl Balancer {
                     debounce = planning.clamp(BUSY_DEBOUNCE, DEBOUNCE);
                 }
                 self.forget_reached_factors().await;
+                self.end_growth().await;
             } else {
                 known = None;
             }
@@ -164,6 +166,35 @@ impl Balancer {
         {
             tracing::debug!(%error, "cannot forget the replication factors of restored topics now");
         }
+    }
+
+    /// Stores the minimum in sync with the topics that have gained their default replicas. Their
+    /// targets go only after that, so that the next controller continues if this one fails.
+    async fn end_growth(&self) {
+        let topology = self.metadata.topology();
+        let grown = topology.grown_topics().take(FORGOTTEN_MAX);
+        let stored = join_all(grown.map(|topic| self.store_min_isr(&topology, topic))).await;
+        let ended: Vec<_> = stored.into_iter().flatten().map(|id| (id, None)).collect();
+        if !ended.is_empty()
+            && let Err(error) = self.metadata.propose(SetConfigs::growth_targets(ended)).await
+        {
+            tracing::debug!(%error, "cannot forget the growth targets of topics now");
+        }
+    }
+
+    async fn store_min_isr(
+        &self,
+        topology: &Topology,
+        topic: &Topic,
+    ) -> Result<Uuid, ProposeError> {
+        let policy = TopicPolicy::of(topology, &self.settings, &topic.tenant);
+        if policy.adds_min_isr(&self.settings, &topic.configs) {
+            let command = SetConfigs::of_topic(topic, MIN_INSYNC_REPLICAS.name, DEFAULT_MIN_ISR);
+            self.metadata.propose(command).await?;
+            let topic = topic_label(&topic.tenant, &topic.name);
+            tracing::info!(%topic, "the topic has three replicas now, and needs two in sync");
+        }
+        Ok(topic.id)
     }
 
     async fn plan(&self, load: Arc<Load>) -> Vec<Move> {

@@ -84,5 +84,7 @@ pub use tls_error::{REVOKED, tls_refusal};
 pub use tls_files::RefusedFile;
 pub use token_verifier::{GroupsClaim, TokenVerifier};
 pub use topic_name::{TOPIC_NAME_LENGTH_MAX, check_topic_name};
-pub use topic_policy::{PolicyViolation, TopicPolicy, cluster_has_store};
+pub use topic_policy::{
+    DEFAULT_MIN_ISR, DEFAULT_REPLICAS, PolicyViolation, TopicPolicy, cluster_has_store,
+};
 pub use users::{HashingError, KnownUsers, Users, alteration, credential_record, removal};

@@ -4,6 +4,7 @@
 //! the rule's default, or else the allowed value nearest to the broker's default. That value is
 //! stored on the topic: a later change of the plan changes no existing topic, and deletes nothing.
 
+mod replicas;
 mod rule;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use strandline_settings::topic_settings::{
 };
 use strandline_settings::{Settings, describe, rules};
 
+pub use self::replicas::{DEFAULT_MIN_ISR, DEFAULT_REPLICAS};
 use self::rule::Rule;
 use super::limit_refusal::{describe_limit, plan_name};
 
@@ -56,6 +58,8 @@ pub struct TopicPolicy {
     rules: Vec<Rule>,
     /// The broker's value of each config that a topic does not set.
     inherited: Configs,
+    /// Whether neither a setting nor the plan overrules [`DEFAULT_REPLICAS`].
+    has_default_replicas: bool,
 }
 
 impl TopicPolicy {
@@ -77,7 +81,9 @@ impl TopicPolicy {
             rules.remove(REMOTE_STORAGE_ENABLE.name);
         }
         let plan = plan_name(topology, tenant).unwrap_or_default();
-        Self::new(settings, (&plan, rules), retention, topology.brokers.len())
+        let has_default_replicas = replicas::apply_default(topology, settings, &mut rules);
+        let policy = Self::new(settings, (&plan, rules), retention, topology.brokers.len());
+        Self { has_default_replicas, ..policy }
     }
 
     /// `retention` is the limit in milliseconds, with its description.
@@ -122,7 +128,7 @@ impl TopicPolicy {
             rule
         };
         let rules = stored.into_iter().rev().map(rule).collect();
-        Self { rules, inherited }
+        Self { rules, inherited, has_default_replicas: false }
     }
 
     /// Checks the configs of a new topic, and adds the defaults.
@@ -204,6 +210,15 @@ impl TopicPolicy {
     /// As [`Self::default_partitions`].
     pub fn default_replication_factor(&self) -> Option<i32> {
         self.rule(REPLICATION_FACTOR)?.default_value().parse().ok()
+    }
+
+    /// Whether the brokers may give this value to a topic that does not set the config: the plan
+    /// allows it, and has no other default.
+    pub fn accepts_default(&self, name: &str, value: &str) -> bool {
+        self.rule(name).is_none_or(|rule| match rule.has_default() {
+            true => rule.default_value() == value,
+            false => rule.check(value).is_ok(),
+        })
     }
 
     fn rule(&self, name: &str) -> Option<&Rule> {

@@ -690,6 +690,27 @@ async fn topics_are_described_in_pages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replacing_the_configs_of_a_topic_keeps_the_minimum_that_brokers_add() {
+    const MIN_ISR: &str = "min.insync.replicas";
+    for (settings, own, expected) in
+        [(&[][..], "2", "2"), (&[], "3", "1"), (&["min.insync.replicas=1"], "2", "1")]
+    {
+        let node = node(settings).await;
+        node.ask(7, &create(vec![topic("t", 1, &[(MIN_ISR, own)])])).await;
+        let resources = vec![alter_configs_request::AlterConfigsResource {
+            resource_type: 2,
+            resource_name: "t".into(),
+            configs: Vec::new(),
+        }];
+        let answer = node.ask(2, &AlterConfigsRequest { resources, validate_only: false }).await;
+        assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+        let described = values(&node.ask(4, &describe(2, "t")).await.results[0]);
+        assert_eq!(described[MIN_ISR].0.as_deref(), Some(expected), "{settings:?}, {own}");
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn replacing_the_configs_of_a_topic_leaves_its_tiering_as_it_is() {
     const TIERED: &str = "remote.storage.enable";
     for (default, own) in [("false", "true"), ("true", "false")] {

@@ -10,7 +10,8 @@ use strandline_metadata::{Command, Topic, Topology, level};
 use strandline_previews::{Consequences, Defaults, Deletion};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
-use strandline_security::{Operation, Tenant, TopicPolicy, admit_protected};
+use strandline_security::{DEFAULT_MIN_ISR, Operation, Tenant, TopicPolicy, admit_protected};
+use strandline_settings::broker_settings::MIN_INSYNC_REPLICAS;
 use strandline_settings::change::{self, Change, ChangeError};
 use strandline_settings::own_settings::BROKER_HELD;
 use strandline_settings::registry::broker_setting;
@@ -208,7 +209,13 @@ impl Target<'_> {
         // A client that replaces all configs does not know those that the broker or an operator has added.
         let added = [LINK_NAME.name, PROTECTION, REMOTE_STORAGE_ENABLE.name];
         let mut kept = before.clone();
-        kept.retain(|name, _| !replaces || added.contains(&name.as_str()));
+        let adds_min_isr = kind == ResourceType::Topic
+            && level::allows(self.topology.level, level::DEFAULT_REPLICAS)
+            && !self.settings.is_set(&MIN_INSYNC_REPLICAS);
+        kept.retain(|name, value| {
+            let is_default_min_isr = name == MIN_INSYNC_REPLICAS.name && value == DEFAULT_MIN_ISR;
+            !replaces || added.contains(&name.as_str()) || (adds_min_isr && is_default_min_isr)
+        });
         let mut after =
             change::apply(self.settings, resource, &kept, changes).map_err(|error| {
                 let code = match error {

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{OptionFuture, join, join_all};
 use strandline_metadata::controller::{LeaderZones, place_in_zones};
-use strandline_metadata::records::{ConfigValue, CreateTopic, PartitionAssignment, config_values};
+use strandline_metadata::records::{
+    ConfigValue, CreateTopic, PartitionAssignment, SetConfigs, config_values,
+};
 use strandline_metadata::{Command, Topology};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::StrBytes;
@@ -17,10 +19,11 @@ use strandline_protocol::messages::create_topics_response::{
     CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
 };
 use strandline_resources::random_id;
+use strandline_security::{DEFAULT_MIN_ISR, DEFAULT_REPLICAS, cluster_has_store, pin_retention};
 use strandline_security::{Namespace, Operation, Resource, Tenant, TopicPolicy, check_topic_name};
-use strandline_security::{cluster_has_store, pin_retention};
 use strandline_settings::broker_settings::{DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS};
 use strandline_settings::own_settings::DEFAULT_LEADER_ZONES;
+use strandline_settings::topic_settings::MIN_INSYNC_REPLICAS;
 use strandline_settings::{Settings, describe, rules};
 
 use super::api_error::{ApiError, proposed_for, wait_until_applied, with_timeout};
@@ -37,6 +40,14 @@ const FIRST_WITH_QUOTA: i16 = 6;
 
 /// How long Metadata waits for a topic that it creates.
 const AUTO_CREATE_TIMEOUT_MS: i32 = 30_000;
+
+/// A topic that has passed all checks.
+#[derive(Debug)]
+struct Planned {
+    command: CreateTopic,
+    /// The replicas that it is to gain when brokers join.
+    growth_target: Option<usize>,
+}
 
 pub async fn handle(
     broker: &Arc<Broker>,
@@ -64,16 +75,16 @@ pub async fn handle(
             if times > 1 {
                 return Err(ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name."));
             }
-            let command = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget)?;
-            mutations.take(&topology, 1, command.partitions.len())?;
-            Ok(command)
+            let planned = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget)?;
+            mutations.take(&topology, 1, planned.command.partitions.len())?;
+            Ok(planned)
         });
         jobs.push((name, planned));
     }
     let topics = join_all(jobs.into_iter().map(|(name, planned)| async move {
         let created = match planned {
-            Ok(command) if validate_only => Ok(command),
-            Ok(command) => create(broker, context, command, timeout).await,
+            Ok(planned) if validate_only => Ok(planned.command),
+            Ok(planned) => create(broker, context, planned, timeout).await,
             Err(refused) => Err(refused),
         };
         result(broker, context, name, created)
@@ -120,13 +131,13 @@ pub(crate) async fn auto_create(
     let created = async {
         let topology = broker.metadata.topology();
         let mut budget = PARTITIONS_PER_REQUEST_MAX;
-        let command = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget)?;
+        let planned = plan(&topology, &broker.settings, &context.tenant, &topic, &mut budget)?;
         PartitionBudget::new(broker, context, true, false).take(
             &topology,
             1,
-            command.partitions.len(),
+            planned.command.partitions.len(),
         )?;
-        create(broker, context, command, AUTO_CREATE_TIMEOUT_MS).await
+        create(broker, context, planned, AUTO_CREATE_TIMEOUT_MS).await
     };
     match created.await {
         Err(refused) if refused.code == ErrorCode::TopicAlreadyExists => {
@@ -145,7 +156,7 @@ fn plan(
     tenant: &Tenant,
     topic: &CreatableTopic,
     budget: &mut usize,
-) -> Result<CreateTopic, ApiError> {
+) -> Result<Planned, ApiError> {
     let name = &topic.name;
     check_topic_name(name).map_err(|text| ApiError::new(ErrorCode::InvalidTopicException, text))?;
     if let Some(other) = Namespace.colliding_topic(topology, tenant, name) {
@@ -157,7 +168,7 @@ fn plan(
         return Err(ApiError::new(ErrorCode::InvalidTopicException, text));
     }
     let policy = TopicPolicy::of(topology, settings, tenant.name());
-    let configs = overrides(topology, settings, &policy, topic)?;
+    let mut configs = overrides(topology, settings, &policy, topic)?;
     let partitions = if topic.assignments.is_empty() {
         automatic_assignment(topology, settings, &policy, topic, &configs, *budget)?
     } else {
@@ -171,13 +182,20 @@ fn plan(
     super::config_levels::check(topology, &BTreeMap::new(), &configs)?;
     super::leader_zones::check(topology, &BTreeMap::new(), &configs)?;
     *budget = budget.checked_sub(partitions.len()).ok_or_else(too_many)?;
-    Ok(CreateTopic {
+    let is_default = topic.assignments.is_empty() && topic.replication_factor == -1;
+    let replicas = policy.initial_replicas(topology).filter(|_| is_default);
+    if replicas == Some(DEFAULT_REPLICAS) && policy.adds_min_isr(settings, &configs) {
+        configs.insert(MIN_INSYNC_REPLICAS.name.to_owned(), DEFAULT_MIN_ISR.to_owned());
+    }
+    let is_short = replicas.is_some_and(|replicas| replicas < DEFAULT_REPLICAS);
+    let command = CreateTopic {
         tenant: StrBytes::from(tenant.name()),
         name: name.clone(),
         topic_id: random_id(),
         partitions,
         configs: config_values(&configs),
-    })
+    };
+    Ok(Planned { command, growth_target: is_short.then_some(DEFAULT_REPLICAS) })
 }
 
 fn too_many() -> ApiError {
@@ -218,7 +236,9 @@ fn automatic_assignment(
 ) -> Result<Vec<PartitionAssignment>, ApiError> {
     let factor = match topic.replication_factor {
         -1 => policy
-            .default_replication_factor()
+            .initial_replicas(topology)
+            .and_then(|replicas| replicas.try_into().ok())
+            .or_else(|| policy.default_replication_factor())
             .unwrap_or_else(|| settings.get(&DEFAULT_REPLICATION_FACTOR)),
         factor => i32::from(factor),
     };
@@ -366,12 +386,20 @@ pub(super) fn check_assignment<'a>(
 async fn create(
     broker: &Arc<Broker>,
     context: &RequestContext,
-    command: CreateTopic,
+    Planned { command, growth_target }: Planned,
     timeout_ms: i32,
 ) -> Result<CreateTopic, ApiError> {
     let proposal = broker.metadata.propose(Command::CreateTopic(command.clone()));
+    let growth = growth_target.map(|target| {
+        broker.metadata.propose(SetConfigs::growth_targets([(command.topic_id, Some(target))]))
+    });
+    // Both are queued at once, so that a timeout does not leave a topic without its target.
+    let proposals = Box::pin(join(proposal, OptionFuture::from(growth)));
     with_timeout(timeout_ms, async {
-        proposed_for(broker, &command.tenant, proposal.await)?;
+        let (created, growth) = proposals.await;
+        for outcome in [created].into_iter().chain(growth) {
+            proposed_for(broker, &command.tenant, outcome)?;
+        }
         wait_until_applied(broker).await;
         Ok(())
     })

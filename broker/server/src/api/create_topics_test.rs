@@ -109,13 +109,43 @@ async fn refusals_have_the_codes_of_kafka() {
 }
 
 #[tokio::test]
+async fn a_topic_without_a_setting_wants_three_replicas_and_then_two_in_sync() {
+    let usual = topic("t", 1, -1);
+    let own_minimum = configured(&[("min.insync.replicas", Some("1"))]);
+    let own_minimum = CreatableTopic { replication_factor: -1, ..own_minimum };
+    // The replicas, the growth target and the stored minimum.
+    for (brokers, assignments, asked, expected) in [
+        (1, &[][..], &usual, (1, Some(3), None)),
+        (2, &[], &usual, (2, Some(3), None)),
+        (3, &[], &usual, (3, None, Some("2"))),
+        (4, &[], &usual, (3, None, Some("2"))),
+        (3, &[], &own_minimum, (3, None, Some("1"))),
+        (3, &["min.insync.replicas=1"], &usual, (3, None, None)),
+        (3, &["default.replication.factor=1"], &usual, (1, None, None)),
+        (3, &[], &topic("t", 1, 1), (1, None, None)),
+        (3, &[], &topic("t", 1, 3), (3, None, None)),
+        (3, &[], &assigned("t", &[(0, &[2])]), (1, None, None)),
+    ] {
+        let cluster = Cluster::with_brokers(brokers).await;
+        let (topology, settings) = (cluster.metadata.topology(), settings(assignments));
+        let Planned { command, growth_target } =
+            plan(&topology, &settings, &Tenant::default(), asked, &mut 1).unwrap();
+        let minimum = command.configs.iter().find(|it| it.name.as_str() == "min.insync.replicas");
+        let minimum = minimum.map(|config| config.value.as_str());
+        let found = (command.partitions[0].replicas.len(), growth_target, minimum);
+        assert_eq!(found, expected, "{brokers} brokers, {assignments:?}: {asked:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_plan_matches_the_request() {
     let cluster = Cluster::with_brokers(3).await;
     let topology = cluster.metadata.topology();
     let settings = settings(&["num.partitions=5", "default.replication.factor=2"]);
     let mut budget = 30;
-    let mut planned =
-        |asked: &CreatableTopic| plan(&topology, &settings, &Tenant::default(), asked, &mut budget);
+    let mut planned = |asked: &CreatableTopic| {
+        plan(&topology, &settings, &Tenant::default(), asked, &mut budget).map(|it| it.command)
+    };
     let defaults = planned(&topic("t", -1, -1)).unwrap();
     assert_eq!(defaults.partitions.len(), 5);
     assert!(defaults.partitions.iter().all(|partition| partition.replicas.len() == 2));

@@ -16,7 +16,9 @@ use strandline_admin_api::types::{
 use strandline_metadata::protection::{PINNED, is_protected};
 use strandline_security::check_topic_name;
 use strandline_settings::registry::{nearest, topic_setting};
-use strandline_settings::topic_settings::{DELETION_PROTECTION, REMOTE_STORAGE_ENABLE, TOPIC};
+use strandline_settings::topic_settings::{
+    DELETION_PROTECTION, MIN_INSYNC_REPLICAS, REMOTE_STORAGE_ENABLE, TOPIC,
+};
 
 use crate::links::Selections;
 use crate::order::Stage;
@@ -191,6 +193,8 @@ fn configure(
     let is_kept = |name: &String| {
         [REMOTE_STORAGE_ENABLE.name, DELETION_PROTECTION.name].contains(&&**name)
             || of_policy.contains_key(name)
+            // Brokers give this minimum to a topic that has the default three replicas.
+            || (name == MIN_INSYNC_REPLICAS.name && values[name] == "2")
     };
     for name in values.keys().filter(|name| prune && !is_kept(name)) {
         configs.entry(name.clone()).or_default();

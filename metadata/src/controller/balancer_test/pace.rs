@@ -89,3 +89,17 @@ fn a_partition_that_refuses_writes_comes_before_smaller_ones() {
     let order: Vec<i32> = moves.iter().map(|planned| planned.partition.partition).collect();
     assert_eq!(order, [1, 2, 0]);
 }
+
+#[test]
+fn a_topic_grows_towards_its_target_as_far_as_there_are_brokers() {
+    for (brokers, expected) in [(1, 1), (2, 2), (3, 3), (4, 3)] {
+        let mut world = World::new(&vec![0; brokers], &vec![(vec![1], 0); 2]);
+        world.metadata.image.topology.set_growth_target(TOPIC, 3);
+        for planned in balance(&world.metadata.topology(), &world.load(), BY_BYTES) {
+            world.execute(planned);
+        }
+        let topology = world.metadata.topology();
+        assert!(topology.partitions().all(|(_, it)| it.replicas.len() == expected), "{brokers}");
+        assert_eq!(topology.grown_topics().count(), usize::from(expected == 3), "{brokers}");
+    }
+}

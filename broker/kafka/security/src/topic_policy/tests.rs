@@ -9,8 +9,8 @@ fn configs(text: &str) -> Configs {
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// The policy of a cluster with two brokers, from rules such as `segment.ms.min=1`.
-fn policy(rules: &str, retention: Option<u64>) -> TopicPolicy {
+/// Reads rules such as `segment.ms.min=1`.
+fn stored(rules: &str) -> BTreeMap<String, TopicRule> {
     let mut stored = BTreeMap::<String, TopicRule>::new();
     for (key, value) in configs(rules) {
         let (name, part) = key.rsplit_once('.').unwrap();
@@ -23,8 +23,42 @@ fn policy(rules: &str, retention: Option<u64>) -> TopicPolicy {
             _ => rule.is_forbidden = true,
         }
     }
+    stored
+}
+
+/// The policy of a cluster with two brokers.
+fn policy(rules: &str, retention: Option<u64>) -> TopicPolicy {
     let retention = retention.map(|ms| (ms, "the limit".to_owned()));
-    TopicPolicy::new(&Settings::defaults(Profile::Server), ("p", stored), retention, 2)
+    TopicPolicy::new(&Settings::defaults(Profile::Server), ("p", stored(rules)), retention, 2)
+}
+
+#[test]
+fn topics_want_three_replicas_from_level_10_unless_their_plan_has_another_number() {
+    for (level, rules, expected) in [
+        (9, "", false),
+        (10, "", true),
+        (10, "replication.factor.min=2", true),
+        (10, "replication.factor.forbidden=true", true),
+        (10, "replication.factor.default=3", true),
+        (10, "replication.factor.default=1", false),
+        (10, "replication.factor.max=2", false),
+        (10, "replication.factor.allowed=1|5", false),
+    ] {
+        let (mut topology, settings) = (Topology::default(), Settings::defaults(Profile::Server));
+        topology.level = level;
+        let wants_three = replicas::apply_default(&topology, &settings, &mut stored(rules));
+        assert_eq!(wants_three, expected, "level {level}: {rules}");
+    }
+}
+
+#[test]
+fn a_plan_overrules_the_values_that_brokers_add() {
+    for (rule, expected) in
+        [("max=2", true), ("max=1", false), ("default=1", false), ("forbidden=true", false)]
+    {
+        let policy = policy(&format!("min.insync.replicas.{rule}"), None);
+        assert_eq!(policy.accepts_default("min.insync.replicas", "2"), expected, "{rule}");
+    }
 }
 
 #[test]
