@@ -92,7 +92,8 @@ pub struct Broker {
     pub(crate) restore_points: Option<Arc<RestorePoints>>,
     pub(crate) recovery: Arc<PartitionRecovery>,
     pub(crate) repairer: Arc<Repairer>,
-    pub(crate) previews: Arc<Previews>,
+    /// Measures what topics hold, and what changes would delete.
+    pub previews: Arc<Previews>,
     /// `tier.read.only`.
     pub(crate) is_read_only: bool,
     pub(crate) fetch_sessions: FetchSessions,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, anyhow, bail};
 use serde_json::json;
-use strandline_admin::pages::{ClusterStatus, Moves};
+use strandline_admin::pages::{ClusterStatus, Moves, humane};
 use strandline_admin_api::types::{FinalizeLevel, GetLevel};
 use strandline_metadata::MetadataError;
 use strandline_node::StartError;
@@ -174,7 +174,7 @@ async fn upgrade(admin: AdminPort, finalize: bool, format: DataFormat) -> Result
     let level = match finalize {
         true => admin.call(FinalizeLevel {}).await?,
         false if format == DataFormat::Text => {
-            let page = admin.call(GetLevel {}).await.map(|level| format!("{level}\n"));
+            let page = admin.call(GetLevel {}).await.map(|level| level.page(humane));
             return admin.show(&page, "/cluster/level", format).await;
         }
         false => admin.call(GetLevel {}).await?,

@@ -98,6 +98,8 @@ pub(super) fn short_outage(site: &mut Site) -> Result<()> {
 pub(super) fn resumed(site: &mut Site) -> Result<()> {
     site.set("tier.default.enable", "true");
     let node = start(site)?;
+    // A topic that is older than the first point would get the config itself.
+    node.snapshot()?;
     let orders = Topic::create(&node, "orders", &[])?;
     orders.write(&node, "before the pause")?;
     node.snapshot()?;

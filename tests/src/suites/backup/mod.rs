@@ -4,6 +4,7 @@
 
 mod clocks;
 mod clusters;
+mod defaults;
 mod gaps;
 mod going_back;
 mod growth;
@@ -74,7 +75,10 @@ const CHECKS: &[(&str, Check)] = &[
     ("gaps: a paused topic stays tiered in a restored cluster", gaps::resumed),
     ("gaps: a restore reports lost tails of a paused topic", gaps::paused),
     ("gaps: a copy of an earlier point than was asked for fails", gaps::damaged_point),
-    ("a topic that is older than the bucket is reported", promises::older_topic),
+    ("defaults: a topic gains replicas, and then needs two in sync", defaults::replicas),
+    ("defaults: a linked topic gains replicas", defaults::linked_replicas),
+    ("defaults: a topic that is older than the bucket is restored", defaults::new_bucket),
+    ("defaults: finalizing tiers the topics of its preview", defaults::finalized),
     ("a clean stop makes a restore point", promises::stopped),
     ("a second snapshot notices lost segments", promises::lost_segments),
     ("a broker that waits for its cluster says so", clusters::waiting),

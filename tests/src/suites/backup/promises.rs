@@ -286,29 +286,3 @@ pub(super) fn paused_uploads(site: &mut Site) -> Result<()> {
     node.destroy()?;
     topic.expect(&site.start_restored(None)?, &all)
 }
-
-/// The health report names a topic that no setting has decided about, until one does.
-pub(super) fn older_topic(site: &mut Site) -> Result<()> {
-    let mut node = site.node()?;
-    let config = std::fs::read_to_string(node.config())?;
-    let without_store = config.lines().filter(|line| !line.contains("tier.url"));
-    std::fs::write(node.config(), without_store.collect::<Vec<_>>().join("\n"))?;
-    node.start()?;
-    let topic = Topic::create(&node, "older", &[])?;
-    let records = topic.write(&node, "first")?;
-    node.stop()?;
-    std::fs::write(node.config(), config)?;
-    node.start()?;
-    Topic::create(&node, "scratch", &[NOT_TIERED])?;
-    eventually(|| {
-        let status = node.admin("status --check")?.finish()?;
-        let is_named = status.all().contains("older-0") && !status.all().contains("scratch-0");
-        ensure!(is_named && !status.is_success(), "the status is: {}", status.all());
-        Ok(())
-    })?;
-    node.client("topic alter older --set remote.storage.enable=true")?.output()?;
-    eventually(|| node.admin("status --check")?.output())?;
-    node.snapshot()?;
-    node.destroy()?;
-    topic.expect(&site.start_restored(None)?, &records)
-}

@@ -4,6 +4,7 @@ pub(crate) mod decisions;
 pub(crate) mod elections;
 pub(crate) mod last_backup;
 pub(crate) mod lineage;
+mod older_topics;
 pub(crate) mod operations;
 pub(crate) mod point_objects;
 pub(crate) mod point_reader;

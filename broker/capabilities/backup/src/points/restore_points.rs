@@ -239,6 +239,10 @@ impl RestorePoints {
             self.health.note_restore_point(complete.object.created_ms);
         }
         Retention::of(&self.settings).record(metadata).await.map_err(io::Error::other)?;
+        // A broker that is stopping has no time to upload whole topics.
+        if effort != Effort::Last {
+            self.tier_older_topics(previous.is_none()).boxed().await?;
+        }
         if effort != Effort::Routine {
             // A new entry orders this point after those that other brokers have already begun,
             // which may lack the newest records.

@@ -125,6 +125,7 @@ pub(super) async fn upgrade_form(cx: &Context<'_>) -> Result<Page> {
         (notice(if is_open { "warn" } else { "good" }, format!("This broker has version {}; {level}.", env!("CARGO_PKG_VERSION"))))
         p.prose { "To upgrade, install the new version on one broker at a time. Then finalize the \
              upgrade here." }
+        @for line in level.preview(size) { p.prose { (line) } }
         @if is_open && cx.may_operate(Operation::Alter) {
             (confirmation(cx, &[], "After this, no broker can be downgraded to the previous version.", "Finalize upgrade"))
         }

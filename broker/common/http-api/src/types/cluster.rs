@@ -58,7 +58,7 @@ objects! {
     /// Returns the brokers, and what is wrong in the cluster.
     struct GetCluster {}
 
-    /// Returns the metadata level, and whether an upgrade can be finalized.
+    /// Returns the metadata level, whether an upgrade can be finalized, and which topics that tiers.
     struct GetLevel {}
 
     /// Finalizes an upgrade. After that, no broker can be downgraded.
@@ -178,6 +178,19 @@ objects! {
         outdated_brokers: Vec<i32>,
         /// Whether records keep their former formats until the bucket has a restore point of this level.
         awaits_restore_point: bool = default,
+        /// The topics that get `remote.storage.enable=true` when the upgrade is finalized. Only
+        /// `GET /v1/cluster/level` lists them.
+        topics_to_tier: Vec<TopicToTier> = default,
+    }
+
+    /// A topic without `remote.storage.enable` in a cluster with a bucket.
+    struct TopicToTier {
+        /// Its name; `TENANT/TOPIC` for that of a tenant.
+        topic: String,
+        /// The size of its records. Absent if the leader of a partition has not answered.
+        bytes: Option<u64>,
+        /// Whether its tenant's usage begins to count its bytes in the bucket and their requests.
+        changes_bill: bool,
     }
 
     /// A partition whose replicas are moving.
@@ -229,6 +242,34 @@ impl Broker {
 impl Level {
     pub fn is_final(&self) -> bool {
         self.current >= self.supported
+    }
+
+    /// What finalizing does to topics, as lines for people. `size` formats bytes.
+    pub fn preview(&self, size: fn(f64) -> String) -> Vec<String> {
+        if self.topics_to_tier.is_empty() {
+            return Vec::new();
+        }
+        let line = |it: &TopicToTier| {
+            let bytes = it.bytes.map_or_else(|| "unknown size".to_owned(), |it| size(it as f64));
+            let bill = if it.changes_bill { "; its tenant's bill changes" } else { "" };
+            format!("  {}: {bytes}{bill}", it.topic)
+        };
+        let bills = match self.topics_to_tier.iter().any(|it| it.changes_bill) {
+            true => {
+                "Tenants are then billed for tiered_byte_hours and store_requests of these topics."
+            }
+            false => "No tenant's bill changes.",
+        };
+        let heading = "Finalizing sets remote.storage.enable=true on these topics, which uploads \
+                       them to the bucket:";
+        let advice = format!("{bills} To leave a topic out, first set that config to false.");
+        let topics = self.topics_to_tier.iter().map(line);
+        std::iter::once(heading.to_owned()).chain(topics).chain([advice]).collect()
+    }
+
+    /// The level and its [preview](Self::preview), for a terminal.
+    pub fn page(&self, size: fn(f64) -> String) -> String {
+        std::iter::once(self.to_string()).chain(self.preview(size)).map(|it| it + "\n").collect()
     }
 }
 

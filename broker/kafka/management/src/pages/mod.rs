@@ -10,5 +10,5 @@ mod traffic;
 pub use cluster::{ClusterStatus, Moves};
 pub use health::HealthPage;
 pub use restore_points::RestorePoints;
-pub use status::StatusPage;
+pub use status::{StatusPage, humane};
 pub use traffic::skews;

@@ -197,7 +197,9 @@ fn until_full(status: &BrokerStatus) -> String {
     }
 }
 
-pub(super) fn humane(value: f64) -> String {
+/// A number of bytes, for people.
+#[must_use]
+pub fn humane(value: f64) -> String {
     #[expect(clippy::cast_possible_truncation, reason = "bytes on a screen")]
     let whole = value as i64;
     if whole < 10 << 10 {

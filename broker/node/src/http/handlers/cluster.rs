@@ -1,17 +1,21 @@
 //! The brokers, their part in the metadata, and its level.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_admin_api::types::{
     Broker, BrokerState, Cluster, Fault, FaultKind, FinalizeLevel, GetCluster, GetLevel, Level,
-    MetadataRole,
+    MetadataRole, TopicToTier,
 };
 use strandline_admin_api::types::{HealthFinding, HealthKind};
 use strandline_admin_api::{Code, Result};
 use strandline_backup::Effort;
 use strandline_health::{Freshness, clock_problems};
-use strandline_metadata::{MemberStatus, NO_BROKER, ProposeError, Topology, level};
+use strandline_metadata::{MemberStatus, NO_BROKER, ProposeError, Topic, Topology, level};
+use strandline_metrics::topic_label;
+use strandline_previews::Deletion;
+use strandline_replica::tier::{Occasion, topics_to_tier};
 
 use super::health;
 use crate::http::session::Session;
@@ -103,7 +107,30 @@ fn brokers(
 }
 
 pub(super) async fn level(cx: &Session, _: GetLevel) -> Result<Level> {
-    Ok(level_of(&cx.metadata()?.topology()))
+    let topology = cx.metadata()?.topology();
+    Ok(Level { topics_to_tier: preview_tiering(cx, &topology).await?, ..level_of(&topology) })
+}
+
+async fn preview_tiering(cx: &Session, topology: &Topology) -> Result<Vec<TopicToTier>> {
+    let settings = &cx.process.settings;
+    let mut topics = match level::allows(topology.level, level::TIERED_OLDER_TOPICS) {
+        true => Vec::new(),
+        false => topics_to_tier(topology, settings, Occasion::First),
+    };
+    topics.retain(|topic| cx.visitor.tenant().is_none() && cx.visitor.sees_topic(topic));
+    if topics.is_empty() {
+        return Ok(Vec::new());
+    }
+    topics.sort_by(|a, b| (&*a.tenant, &*a.name).cmp(&(&*b.tenant, &*b.name)));
+    // What the deletion of a topic would lose is all that it has.
+    let whole: Vec<(Arc<Topic>, _)> = topics.into_iter().map(|it| (it, Deletion::Topic)).collect();
+    let sizes = Box::pin(cx.broker()?.previews.losses(&whole)).await;
+    let listed = whole.iter().zip(sizes).map(|((topic, _), size)| TopicToTier {
+        topic: topic_label(&topic.tenant, &topic.name).into_owned(),
+        bytes: (size.unknown_partitions == 0).then_some(size.bytes),
+        changes_bill: !topic.tenant.is_empty() && !settings.topic(&topic.configs).tiered,
+    });
+    Ok(listed.collect())
 }
 
 pub(super) async fn finalize(cx: &Session, _: FinalizeLevel) -> Result<Level> {
@@ -128,5 +155,11 @@ fn level_of(topology: &Topology) -> Level {
     let outdated = topology.brokers.values().filter(|broker| broker.levels.1 < level::MAX);
     let outdated_brokers = outdated.map(|broker| broker.broker_id).collect();
     let awaits_restore_point = topology.stored_level() < topology.level;
-    Level { current: topology.level, supported: level::MAX, outdated_brokers, awaits_restore_point }
+    Level {
+        current: topology.level,
+        supported: level::MAX,
+        outdated_brokers,
+        awaits_restore_point,
+        topics_to_tier: Vec::new(),
+    }
 }

@@ -14,7 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
-use strandline_admin::pages::{ClusterStatus, Moves, StatusPage};
+use strandline_admin::pages::{ClusterStatus, Moves, StatusPage, humane};
 use strandline_admin_api::types::{
     CloneTopic, FinalizeLevel, GetLevel, ListTenantResources, ListTenants, StoredTopic,
     UndeleteTopic,
@@ -123,7 +123,7 @@ async fn moves(api: Api, Query(format): Query<Format>) -> Page {
 }
 
 async fn level(api: Api) -> Page<String> {
-    Ok(format!("{}\n", api.call(GetLevel {}).await?))
+    Ok(api.call(GetLevel {}).await?.page(humane))
 }
 
 async fn finalize(api: Api) -> Page<String> {

@@ -155,9 +155,6 @@ fn expect_healthy(world: &mut World) -> Result<()> {
             if all.iter().any(|it| it["subject"] == "offsets_topic_off") {
                 super::offsets_topic::enable(world, true)?;
             }
-            if all.iter().any(|it| it["subject"] == "not_tiered") {
-                super::untiered::decide_tiering(world)?;
-            }
             for table in all.iter().filter(|it| it["kind"] == "table_differs") {
                 let topic = table["topic"].as_str().unwrap_or_default();
                 world.cluster.admin(&format!("table acknowledge {topic}"))?.output()?;

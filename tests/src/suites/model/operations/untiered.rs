@@ -1,7 +1,7 @@
-//! Creates a topic that is not tiered, or turns tiering on for one. While a topic does not say which it
-//! wants, the health report names it.
+//! Creates a topic that is not tiered, or turns tiering on for one. A topic that does not say which it
+//! wants is tiered by the brokers.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use rand::rngs::SmallRng;
 use strandline_harness::tools;
 use strandline_protocol::messages::IncrementalAlterConfigsRequest;
@@ -10,7 +10,7 @@ use strandline_protocol::messages::incremental_alter_configs_request::{
 };
 
 use super::create::create;
-use super::{Done, Needs, Operation, Role, health};
+use super::{Done, Needs, Operation, Role};
 use crate::suites::model::world::{World, check, configs, persist};
 
 pub(super) const OPERATION: Operation =
@@ -24,10 +24,14 @@ const DELETE: i8 = 1;
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     if let Some((name, _)) = world.pick_topic(random, |topic| !topic.is_tiered()) {
-        // The former release does not report it, and a plan may not allow it.
+        // The former release does not tier it, and a plan may not allow it.
         if world.cluster.is_whole() && !name.contains('/') && tools::mixed_program()?.is_none() {
             unset_tiering(world, &name)?;
-            health::expect(world, &["bucket"])?;
+            persist(|| {
+                let configs = world.cluster.address().owner_of(&name)?.0.configs(&name)?;
+                ensure!(configs[TIERED] == "true", "{name} is not tiered without the config");
+                Ok(())
+            })?;
         }
         world.configure(&name, &configs(&[(TIERED, "true")]))?;
         return Ok(Done::Yes);
@@ -39,10 +43,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     Ok(Done::Yes)
 }
 
-fn unset_tiering(world: &mut World, name: &str) -> Result<()> {
-    let mut topic = world.topic(name)?;
-    topic.configs.remove(TIERED);
-    world.put_topic(name, topic)?;
+fn unset_tiering(world: &World, name: &str) -> Result<()> {
     let unset = AlterableConfig { name: TIERED.into(), config_operation: DELETE, value: None };
     let resources = vec![AlterConfigsResource {
         resource_type: TOPIC,
@@ -54,12 +55,4 @@ fn unset_tiering(world: &mut World, name: &str) -> Result<()> {
         let (session, _) = world.cluster.address().owner_of(name)?;
         check(session.ask(&request)?.responses.pop().context("no answer")?.error_code, &[])
     })
-}
-
-/// Follows the remedy for the topics that a restore has brought back without the config.
-pub(super) fn decide_tiering(world: &mut World) -> Result<()> {
-    let topics = world.reference().topics.iter();
-    let undecided = topics.filter(|(_, topic)| topic.config(TIERED).is_empty());
-    let names: Vec<String> = undecided.map(|(name, _)| name.clone()).collect();
-    names.iter().try_for_each(|name| world.configure(name, &configs(&[(TIERED, "false")])))
 }
