@@ -110,6 +110,12 @@ pub const KEY_ORDER: i32 = 9;
 /// Raft's terms have 32 random bits, and snapshots name the first entries of the latest ones.
 pub const UNIQUE_TERMS: i32 = 9;
 
+/// A deleted topic keeps its end offsets and those of its groups, for an undelete.
+pub const LAST_POSITIONS: i32 = 10;
+/// Brokers record in the store that they have stopped with all records uploaded.
+pub const CLEAN_STOPS: i32 = 10;
+/// The recovery from a lost majority skips the schema ids that it may have assigned.
+pub const SKIPPED_SCHEMA_IDS: i32 = 10;
 /// A new topic without a replication factor wants three replicas, and gains them when brokers join.
 pub const DEFAULT_REPLICAS: i32 = 10;
 /// Topics that are older than the bucket are tiered too.
@@ -149,6 +155,7 @@ fn of_other(command: &Command) -> i32 {
         _ if sets_config(command, validates) || sets_config(command, makes_table) => 4,
         Command::RecoverPartition(_) => 5,
         Command::PutOperation(_) | Command::FencedCommand(_) => 5,
+        Command::NoteDeletedEnds(_) => LAST_POSITIONS,
         Command::PutCertificate(_) => 7,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)

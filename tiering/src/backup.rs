@@ -6,6 +6,7 @@
 //! CLUSTER/backup/STORE/tails/INDEX-TIME-UUID.tail    batches of many partitions, then a directory of them
 //! CLUSTER/backup/STORE/TIME-UUID.tail                the same before level 4
 //! CLUSTER/backup/STORE/TIME-NUMBER-INDEX-PARENT.life where this life branched from its parent
+//! CLUSTER/backup/STORE/TIME-BROKER-INCARNATION.stop  a broker has stopped with all records uploaded
 //! CLUSTER/backup/ID-UUID.erasure                     what no restore may bring back
 //! ```
 //!
@@ -191,6 +192,32 @@ impl BackupStore {
     ) -> Result<(), TierError> {
         let name = name::life(created_ms, number, metadata_index, parent);
         self.put(&self.key(&name), PutPayload::new()).await
+    }
+
+    /// Records that a broker has stopped, and that the store has all records of its partitions.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn put_stop(
+        &self,
+        broker_id: i32,
+        incarnation: Uuid,
+        created_ms: i64,
+    ) -> Result<(), TierError> {
+        let name = name::stop(created_ms, broker_id, incarnation);
+        self.put(&self.key(&name), PutPayload::new()).await
+    }
+
+    /// Deletes the records of the stops of a broker in this life.
+    ///
+    /// # Errors
+    /// `Store` if the store fails.
+    pub async fn delete_stops(&self, catalog: &Catalog, broker_id: i32) -> Result<(), TierError> {
+        let own = (self.store_id, BackupKind::Stop { broker_id });
+        for stop in catalog.stops().iter().filter(|stop| (stop.store_id, stop.kind) == own) {
+            delete(self.store.as_ref(), &stop.key).await?;
+        }
+        Ok(())
     }
 
     /// Writes a tail object. `metadata_index` is the last entry that the writer has applied, and

@@ -44,11 +44,11 @@ impl Image {
             self.delete_tenant(&command.tenant);
         }
         if command.topic.is_none() && self.topology.level >= level::FULL_TENANT_ERASURE {
-            // The notes stay for `tier.trash.retention`, and these two hold the tenant's text.
+            // The notes stay for `tier.trash.retention`, and these parts hold the tenant's text.
             self.tables.change_deleted(|notes| {
                 for note in notes.values_mut().filter(|note| topic_ids.contains(&note.topic_id)) {
                     if let Some(former) = &mut Arc::make_mut(note).former {
-                        (former.configs, former.table) = Default::default();
+                        (former.configs, former.table, former.positions) = Default::default();
                     }
                 }
             });

@@ -25,6 +25,7 @@
 //! | `RotatePassword` | the password is the one that the caller saw |
 //! | `PutCertificate` | the user exists in a tenant; no other user has it; one that has ended returns only on request |
 //! | `RestoreGroup` | the group has no members, and is of the same kind |
+//! | `NoteDeletedEnds` | each end is of the last leader epoch; others are ignored |
 //! | `SetLogStart` | leader epoch; never backwards |
 //! | `CommitTier` | leader epoch, tiered end, version; no gap, no overlap, nothing lost (I18, I19) |
 //! | `SetTierStore` | the store that the caller saw is the remembered one |
@@ -61,6 +62,7 @@ pub(crate) mod brokers;
 pub(crate) mod certificates;
 mod cluster;
 mod credentials;
+mod deleted_topics;
 mod erasures;
 mod groups;
 mod limits;
@@ -198,6 +200,7 @@ impl Image {
         self.proposers.admit(proposer, number)
     }
 
+    #[allow(clippy::too_many_lines, reason = "it has one line for each command")]
     fn execute(&mut self, index: u64, proposer: ProposerId, command: Command) -> Outcome {
         // A numbering that is not the command's own would let it past the checks of its owner. From
         // here on no numbered command is refused for its incarnation or shard epoch: those two
@@ -233,6 +236,7 @@ impl Image {
             Command::SetFeature(c) => self.set_feature(c),
             Command::SetLevel(c) => self.set_level(&c),
             Command::ForgetTopic(c) => self.forget_topic(&c),
+            Command::NoteDeletedEnds(c) => self.note_deleted_ends(&c),
             Command::ReserveTopic(c) => self.reserve_topic(c),
             Command::CreateStoredTopic(c) => self.create_stored_topic(index, c),
             Command::SetTierStore(c) => self.set_tier_store(&c),

@@ -130,36 +130,6 @@ impl Image {
         }
         Ok(Reply::Done)
     }
-
-    pub(super) fn drop_topic_offsets(&mut self, topic_id: &Uuid) {
-        let holds = |group: &GroupEntry| {
-            group.offsets.has_topic(topic_id)
-                || group.pending.values().any(|p| p.has_topic(topic_id))
-                || group.shares.keys().any(|tp| tp.topic_id == *topic_id)
-        };
-        for shard in self.tables.capture() {
-            let ids: Vec<StrBytes> = shard
-                .groups
-                .iter()
-                .filter(|(_, group)| holds(group))
-                .map(|(id, _)| id.clone())
-                .collect();
-            drop(shard);
-            for id in ids {
-                self.tables.change_group(&id, |shard| {
-                    if let Some(group) = shard.groups.get_mut(&id) {
-                        let group = Arc::make_mut(group);
-                        group.offsets.remove_topic(topic_id);
-                        group
-                            .pending
-                            .values_mut()
-                            .for_each(|offsets| offsets.remove_topic(topic_id));
-                        group.shares.retain(|tp, _| tp.topic_id != *topic_id);
-                    }
-                });
-            }
-        }
-    }
 }
 
 /// The command names the shard that the group belongs to.
@@ -243,7 +213,7 @@ fn store(
     group.pending.entry(producer_id).or_default().set(topic_id, offset.with_place(place));
 }
 
-fn stored(offset: &OffsetCommit, now: i64) -> StoredOffset {
+pub(super) fn stored(offset: &OffsetCommit, now: i64) -> StoredOffset {
     StoredOffset {
         partition: offset.partition,
         leader_epoch: offset.leader_epoch,

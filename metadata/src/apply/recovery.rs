@@ -5,11 +5,11 @@ use std::sync::Arc;
 use strandline_protocol::codec::Uuid;
 
 use super::{Image, LAST_EPOCH};
-use crate::controller;
 use crate::image::sharded::SHARDS;
 use crate::image::{COORDINATOR_SHARDS, NO_BROKER, ShardOwner, TransactionState};
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{EndTransaction, RecoverPartition, TransactionRecord};
+use crate::{controller, level};
 
 /// Elections of one leader or coordinator that a lost majority may have held. Clients ignore a
 /// leader whose epoch is below one that they have seen.
@@ -77,6 +77,13 @@ impl Image {
         }
         self.assign_shards(None);
         self.next_producer_id += LOST_PRODUCER_IDS;
+        if self.topology.level >= level::SKIPPED_SCHEMA_IDS {
+            // Records may name schemas that only the lost members knew.
+            let registries = self.tables.registries();
+            for change in controller::skip_schema_ids(&registries, &registries, 1) {
+                self.tables.change_registries(|registries| registries.change(&change));
+            }
+        }
         self.abort_transactions(index);
         self.retire_producers();
         self.topology.set_majority_lost_at(index);

@@ -143,6 +143,17 @@ fn after_a_lost_majority_no_replica_is_trusted() {
 }
 
 #[test]
+fn after_a_lost_majority_schema_ids_skip_those_that_it_may_have_assigned() {
+    for (level, next_id) in [(9, 1), (10, 1_000_001)] {
+        let mut metadata = cluster();
+        metadata.image.topology.level = level;
+        let lost = FenceBroker { broker_id: NO_BROKER, incarnation: Uuid::ZERO, lost: vec![1] };
+        metadata.apply(2, incarnation(2), lost.into()).unwrap();
+        assert_eq!(metadata.tables().registries().next_id("acme", ""), Some(next_id));
+    }
+}
+
+#[test]
 fn an_eligible_replica_is_not_removed_while_the_partition_has_no_leader() {
     let mut metadata = shrunk(2);
     fence(&mut metadata, 1);

@@ -9,6 +9,8 @@ use crate::simulated::SimulatedMetadata;
 use crate::snapshot::reserve::AvailableSpace;
 use crate::snapshot::{Capture, SnapshotStore};
 
+#[path = "deleted_topics_test.rs"]
+mod deleted_topics;
 #[path = "recovery_test.rs"]
 mod recovery;
 

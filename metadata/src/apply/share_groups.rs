@@ -133,6 +133,6 @@ impl GroupEntry {
     }
 }
 
-fn epoch_at(index: u64) -> i64 {
+pub(super) fn epoch_at(index: u64) -> i64 {
     i64::try_from(index).unwrap_or(i64::MAX)
 }

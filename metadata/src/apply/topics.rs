@@ -17,7 +17,8 @@ use crate::image::{
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{
     ConfigChange, CreatePartitions, CreateStoredTopic, CreateTopic, DeleteTopic, ForgetTopic,
-    PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart, TableStateRecord,
+    LastPositions, PartitionAssignment, RaiseLeaderEpoch, ReserveTopic, SetConfigs, SetLogStart,
+    TableStateRecord,
 };
 use crate::resource_type;
 use crate::{Limit, level, protection};
@@ -161,7 +162,7 @@ impl Image {
         self.topology.names.remove(&TopicKey::new(&topic.tenant, &topic.name));
         self.topology.count_deleted(&topic.tenant, topic.partitions.len());
         self.topology_changed = true;
-        self.drop_topic_offsets(&topic.id);
+        let positions = self.take_positions(&topic);
         let mut tiered = Vec::new();
         let may_come_back = level::remembers_deleted_topics(self.topology.level);
         for partition in 0..topic.partitions.len() {
@@ -187,7 +188,7 @@ impl Image {
             deleted_timestamp: self.timestamp,
             partitions: tiered,
             origins: topic.origins.clone(),
-            former: may_come_back.then(|| former(&topic, self.topology.level)),
+            former: may_come_back.then(|| former(&topic, self.topology.level, positions)),
         };
         self.topology.note_deleted_in_link(&topic);
         self.tables.change_deleted(|topics| topics.insert(topic.id, Arc::new(deleted)));
@@ -276,6 +277,9 @@ impl Image {
             self.tables.change(partition_shard(&key), |shard| {
                 shard.partitions.insert(key, Arc::new(state))
             });
+        }
+        if let Some(positions) = note.positions() {
+            self.return_groups(index, topic_id, &positions.groups);
         }
         Ok(created)
     }
@@ -385,7 +389,7 @@ impl Image {
     }
 }
 
-fn former(topic: &Topic, level: i32) -> FormerTopic {
+fn former(topic: &Topic, level: i32, positions: Option<Arc<LastPositions>>) -> FormerTopic {
     let partitions =
         topic.partitions.iter().filter(|_| level::allows(level, level::TABLE_RESTORES));
     FormerTopic {
@@ -394,6 +398,7 @@ fn former(topic: &Topic, level: i32) -> FormerTopic {
         unclean_epochs: partitions.map(|partition| partition.unclean_epoch).collect(),
         replication_factor: topic.replication_factor(),
         table: topic.table.clone().filter(|_| level::allows(level, level::EXACT_TABLE_REBUILDS)),
+        positions,
     }
 }
 

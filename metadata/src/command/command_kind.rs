@@ -94,6 +94,8 @@ commands! {
     SetLevel,
     /// Forgets a deleted topic whose tiered data is gone.
     ForgetTopic,
+    /// Records where the partitions of a deleted topic have ended.
+    NoteDeletedEnds,
     /// Takes an id for a topic whose history is being written.
     ReserveTopic,
     /// Creates a topic that has a history in the object store.

@@ -70,6 +70,17 @@ pub struct FormerTopic {
     pub replication_factor: usize,
     /// From level 5: the state of its Iceberg table, if it ever had one.
     pub table: Option<Arc<crate::records::TableStateRecord>>,
+    /// From level 10: where its partitions and groups were.
+    pub positions: Option<Arc<crate::records::LastPositions>>,
+}
+
+impl Eq for crate::records::LastPositions {}
+
+impl DeletedTopic {
+    /// Where its partitions and groups were; `None` if it was deleted below level 10.
+    pub fn positions(&self) -> Option<&crate::records::LastPositions> {
+        self.former.as_ref()?.positions.as_deref()
+    }
 }
 
 /// The groups, transactional ids and partition states whose keys hash into one shard.

@@ -71,10 +71,23 @@ pub struct RestoredBy {
 pub struct RestoredOffsets {
     /// The first one.
     pub start: i64,
-    /// One past the last one: no group continues above it.
+    /// One past the last one that may have a record.
+    pub records_end: i64,
+    /// That of the next record. The offsets from `records_end` are empty.
     pub end: i64,
     /// Whether the records go to the object store. A topic keeps that, whatever the settings of the new broker are.
     pub is_tiered: bool,
+}
+
+impl RestoredOffsets {
+    /// Where a group continues that was at `offset`. One that has read all records has no lag.
+    pub fn position(&self, offset: i64) -> i64 {
+        if offset >= self.records_end { self.end } else { offset }
+    }
+
+    fn moves(&self, offset: i64) -> bool {
+        self.position(offset) != offset
+    }
 }
 
 /// The metadata as a restore point has it.
@@ -355,20 +368,20 @@ fn begin(shard: &mut TableShard, tp: &TopicPartition, start: i64) {
     }
 }
 
-/// Ensures that no group continues above the end of a log. Its members restart at the committed
+/// Moves the groups that have read all records of a log to its end. A group's members restart at the committed
 /// offsets, because any remaining member has read further.
 fn cut(shard: &mut TableShard, offsets: &HashMap<TopicPartition, RestoredOffsets>, now_ms: i64) {
     for group in shard.groups.values_mut() {
         let exceeds = |offsets_of: &GroupOffsets| {
             offsets_of.iter().any(|(topic_id, stored)| {
                 let tp = TopicPartition { topic_id: *topic_id, partition: stored.partition };
-                offsets.get(&tp).is_some_and(|restored| stored.offset > restored.end)
+                offsets.get(&tp).is_some_and(|restored| restored.moves(stored.offset))
             })
         };
         let has_members = group.record.as_ref().is_some_and(|record| !record.members.is_empty())
             || group.modern.as_ref().is_some_and(|modern| !modern.members.is_empty());
         let shares_exceed = group.shares.iter().any(|(tp, share)| {
-            offsets.get(tp).is_some_and(|restored| share.start_offset > restored.end)
+            offsets.get(tp).is_some_and(|restored| restored.moves(share.start_offset))
         });
         let any_exceeds = exceeds(&group.offsets) || group.pending.values().any(exceeds);
         if has_members || any_exceeds || shares_exceed {
@@ -403,17 +416,17 @@ fn cut_group(
             of_group.iter().map(|(topic, stored)| (*topic, stored.clone())).collect();
         for (topic_id, mut stored) in stored {
             let tp = TopicPartition { topic_id, partition: stored.partition };
-            if let Some(restored) = offsets.get(&tp).filter(|found| stored.offset > found.end) {
-                stored.offset = restored.end;
+            if let Some(restored) = offsets.get(&tp).filter(|found| found.moves(stored.offset)) {
+                (stored.offset, stored.leader_epoch) = (restored.end, -1);
                 of_group.set(topic_id, stored);
             }
         }
     }
     for (tp, share) in &mut group.shares {
-        if let Some(restored) = offsets.get(tp).filter(|found| share.start_offset > found.end) {
+        if let Some(restored) = offsets.get(tp).filter(|found| found.moves(share.start_offset)) {
             let share = Arc::make_mut(share);
             share.start_offset = restored.end;
-            share.counted_offset = share.counted_offset.min(restored.end);
+            share.counted_offset = restored.end;
             share.runs.clear();
         }
     }

@@ -2223,6 +2223,109 @@ impl ReserveTopic {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct NoteDeletedEnds {
+    pub topic_id: Uuid,
+    pub ends: Vec<DeletedEnd>,
+}
+
+impl NoteDeletedEnds {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.ends = r.array(f, "ends", |r| Ok(DeletedEnd::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.array(f, &s.ends, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl NoteDeletedEnds {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.ends = (0..g.count()).map(|_| DeletedEnd::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct DeletedEnd {
+    pub partition: i32,
+    pub leader_epoch: i32,
+    pub end_offset: i64,
+}
+
+impl DeletedEnd {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.partition = r.i32()?;
+        s.leader_epoch = r.i32()?;
+        s.end_offset = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.partition);
+        w.i32(s.leader_epoch);
+        w.i64(s.end_offset);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl DeletedEnd {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.partition = g.i32();
+        s.leader_epoch = g.i32();
+        s.end_offset = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for NoteDeletedEnds {
+    const NAME: &'static str = "NoteDeletedEnds";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl NoteDeletedEnds {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 52;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct CreateStoredTopic {
     pub topic: CreateTopic,
     pub origins: Vec<Uuid>,
@@ -7957,6 +8060,7 @@ pub struct SnapshotDeletedTopic {
     pub replication_factor: i32,
     pub table_state: TableStateRecord,
     pub unclean_epochs: Vec<i32>,
+    pub positions: LastPositions,
 }
 
 impl SnapshotDeletedTopic {
@@ -7977,6 +8081,7 @@ impl SnapshotDeletedTopic {
                     3 => s.replication_factor = r.i32()?,
                     4 => s.table_state = TableStateRecord::read(r, v)?,
                     5 => s.unclean_epochs = r.array(f, "unclean_epochs", |r| Ok(r.i32()?))?,
+                    6 => s.positions = LastPositions::read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -7994,13 +8099,14 @@ impl SnapshotDeletedTopic {
         w.i64(s.deleted_timestamp);
         w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(!s.configs.is_empty()) + u32::from(!s.leader_epochs.is_empty()) + u32::from(s.replication_factor != 0) + u32::from(s.table_state != TableStateRecord::default()) + u32::from(!s.unclean_epochs.is_empty()));
+            w.unsigned_varint(u32::from(!s.origins.is_empty()) + u32::from(!s.configs.is_empty()) + u32::from(!s.leader_epochs.is_empty()) + u32::from(s.replication_factor != 0) + u32::from(s.table_state != TableStateRecord::default()) + u32::from(!s.unclean_epochs.is_empty()) + u32::from(s.positions != LastPositions::default()));
             if !s.origins.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.origins, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
             if !s.configs.is_empty() { w.tagged_field(1, |w| { w.array(f, &s.configs, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if !s.leader_epochs.is_empty() { w.tagged_field(2, |w| { w.array(f, &s.leader_epochs, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
             if s.replication_factor != 0 { w.tagged_field(3, |w| { w.i32(s.replication_factor); Ok(()) })?; }
             if s.table_state != TableStateRecord::default() { w.tagged_field(4, |w| { s.table_state.write(w, v)?; Ok(()) })?; }
             if !s.unclean_epochs.is_empty() { w.tagged_field(5, |w| { w.array(f, &s.unclean_epochs, |w, x| { w.i32(*x); Ok(()) })?; Ok(()) })?; }
+            if s.positions != LastPositions::default() { w.tagged_field(6, |w| { s.positions.write(w, v)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -8021,6 +8127,7 @@ impl SnapshotDeletedTopic {
         s.replication_factor = g.i32();
         s.table_state = TableStateRecord::sample(g, v);
         s.unclean_epochs = (0..g.count()).map(|_| g.i32()).collect();
+        s.positions = LastPositions::sample(g, v);
         let _ = (g, v);
         s
     }
@@ -8049,6 +8156,154 @@ impl Message for SnapshotDeletedTopic {
 impl SnapshotDeletedTopic {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 118;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct LastPositions {
+    pub ends: Vec<i64>,
+    pub groups: Vec<FormerGroup>,
+    pub group_bytes: i64,
+    pub lacks_groups: bool,
+}
+
+impl LastPositions {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.ends = r.array(f, "ends", |r| Ok(r.i64()?))?;
+        s.groups = r.array(f, "groups", |r| Ok(FormerGroup::read(r, v)?))?;
+        s.group_bytes = r.i64()?;
+        s.lacks_groups = r.bool()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.array(f, &s.ends, |w, x| { w.i64(*x); Ok(()) })?;
+        w.array(f, &s.groups, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.i64(s.group_bytes);
+        w.bool(s.lacks_groups);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl LastPositions {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.ends = (0..g.count()).map(|_| g.i64()).collect();
+        s.groups = (0..g.count()).map(|_| FormerGroup::sample(g, v)).collect();
+        s.group_bytes = g.i64();
+        s.lacks_groups = g.bool();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct FormerGroup {
+    pub group_id: StrBytes,
+    pub offsets: Vec<OffsetCommit>,
+    pub shares: Vec<FormerShare>,
+}
+
+impl FormerGroup {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.group_id = r.string(f, "group_id")?;
+        s.offsets = r.array(f, "offsets", |r| Ok(OffsetCommit::read(r, v)?))?;
+        s.shares = r.array(f, "shares", |r| Ok(FormerShare::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.group_id)?;
+        w.array(f, &s.offsets, |w, x| { x.write(w, v)?; Ok(()) })?;
+        w.array(f, &s.shares, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl FormerGroup {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.group_id = g.string();
+        s.offsets = (0..g.count()).map(|_| OffsetCommit::sample(g, v)).collect();
+        s.shares = (0..g.count()).map(|_| FormerShare::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct FormerShare {
+    pub partition: i32,
+    pub state: SharePartitionRecord,
+}
+
+impl FormerShare {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.partition = r.i32()?;
+        s.state = SharePartitionRecord::read(r, v)?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.partition);
+        s.state.write(w, v)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl FormerShare {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.partition = g.i32();
+        s.state = SharePartitionRecord::sample(g, v);
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for LastPositions {
+    const NAME: &'static str = "LastPositions";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl LastPositions {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 129;
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -463,6 +463,7 @@ impl Builder {
             unclean_epochs: record.unclean_epochs,
             replication_factor: usize::try_from(record.replication_factor).unwrap_or(0),
             table: (record.table_state.version > 0).then(|| Arc::new(record.table_state)),
+            positions: (!record.positions.ends.is_empty()).then(|| Arc::new(record.positions)),
         };
         let topic = DeletedTopic {
             origins: Arc::from(record.origins),

@@ -432,6 +432,7 @@ fn deleted_record(topic: &DeletedTopic) -> SnapshotDeletedTopic {
         replication_factor: former
             .map_or(0, |former| i32::try_from(former.replication_factor).unwrap_or(i32::MAX)),
         table_state: former.and_then(|former| former.table.as_deref()).cloned().unwrap_or_default(),
+        positions: topic.positions().cloned().unwrap_or_default(),
     }
 }
 

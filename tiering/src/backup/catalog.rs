@@ -23,6 +23,7 @@ pub struct Catalog {
     store_ids: Vec<Uuid>,
     points: Vec<BackupObject>,
     lives: Vec<BackupObject>,
+    stops: Vec<BackupObject>,
     unindexed_tails: Vec<BackupObject>,
     pub(super) erasures: Vec<Path>,
 }
@@ -35,6 +36,7 @@ impl Catalog {
             match object.kind {
                 BackupKind::Tail => catalog.unindexed_tails.push(object),
                 BackupKind::RestorePoint => catalog.points.push(object),
+                BackupKind::Stop { .. } => catalog.stops.push(object),
                 BackupKind::Life { number } => {
                     numbers.insert(object.store_id, number);
                     catalog.lives.push(object);
@@ -88,6 +90,25 @@ impl Catalog {
     #[must_use]
     pub fn life(&self, store_id: Uuid) -> Option<&BackupObject> {
         self.lives.iter().find(|life| life.store_id == store_id)
+    }
+
+    /// The number of lives that began after this one.
+    #[must_use]
+    pub fn lives_after(&self, store_id: Uuid) -> usize {
+        let own = self.life(store_id).map_or(0, number);
+        self.lives.iter().filter(|life| number(life) > own).count()
+    }
+
+    /// The records of the brokers that have stopped cleanly, and have not started since.
+    #[must_use]
+    pub fn stops(&self) -> &[BackupObject] {
+        &self.stops
+    }
+
+    /// Whether that holds for the process of a broker.
+    #[must_use]
+    pub fn has_stopped(&self, store_id: Uuid, incarnation: Uuid) -> bool {
+        self.stops.iter().any(|stop| stop.store_id == store_id && name::ends(stop, incarnation))
     }
 
     /// Whether the last restore of a point's life went back to an earlier point.

@@ -41,6 +41,11 @@ pub enum BackupKind {
         /// Higher than those of all earlier lives.
         number: i32,
     },
+    /// The clean stop of a broker, which deletes the object at its next start.
+    Stop {
+        /// The broker.
+        broker_id: i32,
+    },
 }
 
 /// Whose share a restore point for the undo of a deletion counts against: a tenant, or the operator.
@@ -98,6 +103,15 @@ pub(super) fn life(created_ms: i64, number: i32, metadata_index: i64, parent: Uu
     format!("{created_ms:020}-{number:020}-{metadata_index:020}-{parent}.life")
 }
 
+pub(super) fn stop(created_ms: i64, broker_id: i32, incarnation: Uuid) -> String {
+    format!("{created_ms:020}-{broker_id:020}-{incarnation}.stop")
+}
+
+/// Whether the record of a stop names `incarnation`.
+pub(super) fn ends(stop: &BackupObject, incarnation: Uuid) -> bool {
+    stop.key.as_ref().ends_with(&format!("-{incarnation}.stop"))
+}
+
 /// Whether the record of a life names `parent`.
 pub(super) fn continues(life: &BackupObject, parent: Uuid) -> bool {
     life.key.as_ref().ends_with(&format!("-{parent}.life"))
@@ -115,6 +129,10 @@ pub(super) fn parse(name: &str) -> Option<(BackupKind, i64, i64)> {
         ("life", None) => {
             let [time, number, index] = numbers(stem)?;
             Some((BackupKind::Life { number: number.try_into().ok()? }, time, index))
+        }
+        ("stop", None) => {
+            let [time, broker_id] = numbers(stem)?;
+            Some((BackupKind::Stop { broker_id: broker_id.try_into().ok()? }, time, -1))
         }
         _ => None,
     }

@@ -475,7 +475,11 @@ impl Applier {
     fn delete_topic(&self, id: &Uuid, metadata_index: u64) -> Result<(), LogError> {
         let removed = self.partitions.remove_topic(id);
         for partition in &removed {
+            let leader_epoch = partition.leader_epoch();
             partition.resign();
+            if let Some(epoch) = leader_epoch.filter(|_| partition.topic().config().wants_store) {
+                self.partitions.deleted_ends.add(partition, epoch);
+            }
             let event = PartitionEvent::Deleted { reason: "the topic was deleted".to_owned() };
             let last = self.last.partition(id, partition.topic_partition().partition);
             let offsets = partition.log().log_start_offset()..partition.log().log_end_offset();

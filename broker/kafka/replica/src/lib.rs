@@ -36,6 +36,7 @@ pub mod batch_validation;
 mod batch_validation_test;
 mod broker_loads;
 pub mod compaction;
+mod deleted_ends;
 pub mod epoch_history;
 mod event_log;
 pub mod follower;

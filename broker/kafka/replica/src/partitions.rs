@@ -14,6 +14,7 @@ use strandline_settings::TopicConfig;
 use strandline_tiering::TierWaker;
 use tokio::sync::watch;
 
+use super::deleted_ends::DeletedEnds;
 use super::event_log::EventLog;
 use super::partition::Partition;
 use super::queue::Queue;
@@ -57,6 +58,7 @@ pub struct Partitions {
     applied: watch::Sender<u64>,
     wakers: Wakers,
     visits: Visits,
+    pub(crate) deleted_ends: DeletedEnds,
 }
 
 impl Default for Partitions {
@@ -67,6 +69,7 @@ impl Default for Partitions {
             applied: watch::Sender::new(0),
             wakers: Wakers::default(),
             visits: Visits::default(),
+            deleted_ends: DeletedEnds::default(),
         }
     }
 }

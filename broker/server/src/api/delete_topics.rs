@@ -87,13 +87,24 @@ pub async fn handle(
         *outcome = Err(ApiError::new(ErrorCode::InvalidRequest, text));
         asked.name.is_some()
     });
-    let timeout = request.timeout_ms;
+    let responses = delete_all(broker, context, resolved, request.timeout_ms).await;
+    DeleteTopicsResponse { responses, throttle_time_ms: mutations.throttle_time_ms() }
+}
+
+/// Deletes the topics that are not refused, and keeps what their undelete needs.
+async fn delete_all(
+    broker: &Arc<Broker>,
+    context: &RequestContext,
+    resolved: Vec<(DeleteTopicState, Result<Arc<Topic>, ApiError>)>,
+    timeout: i32,
+) -> Vec<DeletableTopicResult> {
     let is_tiered = |topic: &Topic| broker.settings.topic(&topic.configs).tiered;
     let topics = resolved.iter().filter_map(|(_, it)| it.as_ref().ok().filter(|it| is_tiered(it)));
     let tiered: Vec<_> = topics.filter(|it| !it.is_protected()).map(|topic| topic.id).collect();
-    if let Some(points) = broker.restore_points.as_ref().filter(|_| !tiered.is_empty()) {
-        Box::pin(points.store_before_deletion(tiered, super::api_error::timeout(timeout) / 2))
-            .await;
+    let points = broker.restore_points.as_ref().filter(|_| !tiered.is_empty());
+    let store_timeout = super::api_error::timeout(timeout) / 2;
+    if let Some(points) = points {
+        Box::pin(points.store_before_deletion(tiered.clone(), store_timeout)).await;
     }
     let jobs = resolved.into_iter().map(|(asked, outcome)| async move {
         let outcome = match outcome {
@@ -106,12 +117,15 @@ pub async fn handle(
         result(broker, context, asked, outcome)
     });
     let mut deleting = stream::iter(jobs).buffered(CONCURRENT_DELETIONS);
-    let mut responses = Vec::new();
+    let (mut responses, mut slice) = (Vec::new(), TimeSlice::begin());
     while let Some(response) = deleting.next().await {
         responses.push(response);
         slice.step().await;
     }
-    DeleteTopicsResponse { responses, throttle_time_ms: mutations.throttle_time_ms() }
+    if let Some(points) = points {
+        Box::pin(points.note_deleted_ends(tiered, store_timeout / 2)).await;
+    }
+    responses
 }
 
 /// The topic that `asked` names, if it may be deleted.

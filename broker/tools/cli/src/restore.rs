@@ -77,8 +77,11 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
         strandline_backup::table_warnings(Arc::clone(&opened), arguments.at, clock.unix_millis());
     // If the point cannot be read, the restore says so.
     Box::pin(tables).await.into_iter().flatten().for_each(note);
-    let mut restore =
-        Restore { at_ms: arguments.at, ..new(&settings, Arc::clone(&opened), &clock) };
+    let mut restore = Restore {
+        at_ms: arguments.at,
+        is_copy: arguments.copy_of.is_some(),
+        ..new(&settings, Arc::clone(&opened), &clock)
+    };
     if arguments.dry_run {
         return dry_run(&arguments, &settings, restore, &own).await.map(|()| ExitCode::SUCCESS);
     }
@@ -129,6 +132,7 @@ pub(super) fn new(
     Restore {
         store,
         at_ms: None,
+        is_copy: false,
         data_dir: settings.data_dir(),
         broker_id: broker_id(settings),
         journal: journal(settings),
@@ -307,12 +311,20 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         .iter()
         .map(|((tenant, name), topic)| {
             let name = if tenant.is_empty() { name.clone() } else { format!("{tenant}/{name}") };
-            let RestoredTopic { partitions, offsets, uncertain, .. } = topic;
+            let RestoredTopic { partitions, offsets, uncertain, skipped, .. } = topic;
             let missing = topic.missing + topic.superseded;
-            vec![json!(name), json!(partitions), json!(offsets), json!(missing), json!(uncertain)]
+            vec![
+                json!(name),
+                json!(partitions),
+                json!(offsets),
+                json!(missing),
+                json!(uncertain),
+                json!(skipped),
+            ]
         })
         .collect();
-    table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING", "UNCERTAIN"], &rows)?;
+    table(output, &["TOPIC", "PARTITIONS", "OFFSETS", "MISSING", "UNCERTAIN", "SKIPPED"], &rows)?;
+    report_skipped(restored);
     for erased in &restored.erased {
         note(format!("Left out: {erased}, which was erased"));
     }
@@ -348,6 +360,24 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         if is_former { "" } else { ", plus the records that were stored since" }
     ));
     Ok(())
+}
+
+fn report_skipped(restored: &Restored) {
+    if restored.topics.values().all(|topic| topic.skipped == 0) {
+        return;
+    }
+    let estimated = restored.topics.values().filter(|topic| topic.is_skip_estimated).count();
+    let basis = match estimated {
+        0 => "The store knows exactly which these are.".to_owned(),
+        _ => format!(
+            "For {estimated} topics that is an estimate, because the store does not know where \
+             they ended."
+        ),
+    };
+    note(format!(
+        "SKIPPED offsets stay empty, because the former cluster may have used them, and readers \
+         would otherwise miss new records. {basis}"
+    ));
 }
 
 fn report_access(restored: &Restored) {

@@ -301,8 +301,10 @@ impl Collection {
         }
         self.known.unindexed.update(&backup, &unindexed).await?;
         objects.extend(unindexed);
-        let without_points = |life: &&BackupObject| catalog.points_of(life.store_id).count() == 0;
-        objects.extend(catalog.lives().iter().filter(without_points).cloned());
+        let without_points =
+            |object: &&BackupObject| catalog.points_of(object.store_id).count() == 0;
+        objects
+            .extend(catalog.lives().iter().chain(catalog.stops()).filter(without_points).cloned());
         self.keep_needed(&mut objects, live, now);
         if !objects.is_empty() {
             let live = self.settle().await?;

@@ -72,6 +72,7 @@ impl World {
     ) -> Result<(), String> {
         let site = &self.site;
         let restore = Restore {
+            is_copy: false,
             simulated_log: None,
             store: Arc::clone(remains.backup.store()),
             at_ms: (!with_later).then_some(point.object.created_ms),
@@ -108,8 +109,7 @@ impl World {
         {
             return Err(format!("it was called complete, but gives {restored:?}, {damaged:?}"));
         }
-        let restored = restored.map_err(|error| error.to_string())?;
-        let index = point.metadata.index();
+        let (restored, index) = (restored.map_err(|it| it.to_string())?, point.metadata.index());
         let former = self.former.iter().find(|(end, _)| index <= *end);
         let reference = former.map_or(&self.reference, |(_, reference)| reference);
         // A restore that reports no problem must be right, whatever was said of its point.

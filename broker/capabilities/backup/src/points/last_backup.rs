@@ -4,6 +4,8 @@
 //! ```text
 //! restore point ──> appends stop ──> note the ends ──> other brokers take over ──> last tails
 //! ```
+//!
+//! The broker then records its stop in the store. If all have, a restore knows that no offset is lost.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,7 +54,11 @@ impl LastBackup {
         let Self { uploads, handed_over } = self;
         let uploading = async {
             let is_complete = uploads.upload_unstored(handed_over).await?;
-            Ok::<_, TierError>(uploads.upload_unstored(uploads.unstored()).await? && is_complete)
+            let is_complete = uploads.upload_unstored(uploads.unstored()).await? && is_complete;
+            if is_complete && let Err(error) = uploads.record_stop().await {
+                tracing::info!("cannot record the stop in the object store: {}", error.explain());
+            }
+            Ok::<_, TierError>(is_complete)
         };
         let reason = match tokio::time::timeout(STORE_TIMEOUT, uploading.boxed()).await {
             Ok(Ok(true)) => return,

@@ -193,7 +193,10 @@ impl LineageCheck {
 
     async fn read(&self) -> Result<Stored, TierError> {
         let backup = self.tier.backup();
-        let point = Point::last_of(&backup, &backup.catalog().await?, backup.store_id()).await?;
+        let catalog = backup.catalog().await?;
+        // Before clients are served, because a restore takes the record to mean that no offset is lost.
+        backup.delete_stops(&catalog, self.metadata.broker_id()).await?;
+        let point = Point::last_of(&backup, &catalog, backup.store_id()).await?;
         let mut tails = TailIndex::default();
         // Only the ends are compared.
         let listed = newest_tails(&backup, point.as_ref()).await?;

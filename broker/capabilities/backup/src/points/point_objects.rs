@@ -62,7 +62,7 @@ impl Namer<'_> {
                 objects.incomplete.insert(tp, "it has no leader".to_owned());
                 continue;
             };
-            let StoredEnd { topic_id, partition, end_offset, is_tiered, problem } = end;
+            let StoredEnd { topic_id, partition, end_offset, is_tiered, problem, .. } = end;
             let mut end =
                 RestoreEnd { topic_id, partition, end_offset, is_tiered, ..RestoreEnd::default() };
             if is_tiered {

@@ -221,6 +221,11 @@ impl RestorePoints {
         self.service.store_before_deletion(topic_ids, timeout).await;
     }
 
+    /// Records where the topics that this broker has just deleted have ended, within `timeout`.
+    pub async fn note_deleted_ends(&self, topic_ids: Vec<Uuid>, timeout: Duration) {
+        self.service.note_deleted_ends(topic_ids, timeout).await;
+    }
+
     /// Creates a point now. It is written even if some partitions are incomplete, because it still
     /// has the newest state of all others; the exception is [`Effort::Last`].
     ///

@@ -1,13 +1,14 @@
 //! What each broker does for a restore point and for the collector, and how they ask all brokers.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use strandline_metadata::Metadata;
+use strandline_metadata::records::{DeletedEnd, NoteDeletedEnds};
+use strandline_metadata::{Metadata, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -106,6 +107,29 @@ impl StoreService {
                  store: an undelete will not recover them"
             );
         }
+    }
+
+    /// Records where the partitions of topics that were just deleted have ended, so that an undelete
+    /// can tell whether the store has all records. It reports the ends that stay unknown.
+    pub async fn note_deleted_ends(&self, ended_topics: Vec<Uuid>, timeout: Duration) {
+        let topology = self.metadata.topology();
+        if topology.level < level::LAST_POSITIONS || ended_topics.is_empty() {
+            return;
+        }
+        let request = &StoreRequest { ended_topics, ..self.request() };
+        let note = |broker| async move {
+            let mut topics: BTreeMap<Uuid, Vec<DeletedEnd>> = BTreeMap::new();
+            for end in self.ask(broker, request).await.unwrap_or_default() {
+                let StoredEnd { topic_id, partition, leader_epoch, end_offset, .. } = end;
+                let end = DeletedEnd { partition, leader_epoch, end_offset };
+                topics.entry(topic_id).or_default().push(end);
+            }
+            let notes =
+                topics.into_iter().map(|(topic_id, ends)| NoteDeletedEnds { topic_id, ends });
+            join_all(notes.map(|note| self.metadata.propose(note).boxed())).await;
+        };
+        let noting: Vec<_> = topology.live_brokers().map(|it| note(it.broker_id).boxed()).collect();
+        let _ = tokio::time::timeout(timeout.min(DELETION_DELAY_MAX), join_all(noting)).await;
     }
 
     /// Has all brokers upload their newest records, those of `topics` as segments. Returns whether
@@ -213,6 +237,13 @@ impl StoreService {
         }
         // Otherwise a partition that is new on this broker would be missing from the point.
         self.uploads.host.roles_applied().await;
+        if !request.ended_topics.is_empty() {
+            let ends = self.uploads.host.take_deleted_ends(&request.ended_topics).into_iter();
+            let stored = |(topic_id, DeletedEnd { partition, leader_epoch, end_offset })| {
+                StoredEnd { topic_id, partition, leader_epoch, end_offset, ..StoredEnd::default() }
+            };
+            return Ok(ends.map(stored).collect());
+        }
         // No point is made before every leader has compared its logs with the store.
         self.tier.claim().await?;
         if !self.metadata.topology().tier_location().target.is_empty() {

@@ -17,6 +17,7 @@ pub struct StoreRequest {
     pub checks_manifests: bool,
     pub awaits_operations: bool,
     pub deleted_topics: Vec<Uuid>,
+    pub ended_topics: Vec<Uuid>,
 }
 
 impl StoreRequest {
@@ -31,6 +32,7 @@ impl StoreRequest {
                     1 => s.checks_manifests = r.bool()?,
                     2 => s.awaits_operations = r.bool()?,
                     3 => s.deleted_topics = r.array(f, "deleted_topics", |r| Ok(r.uuid()?))?,
+                    4 => s.ended_topics = r.array(f, "ended_topics", |r| Ok(r.uuid()?))?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -44,11 +46,12 @@ impl StoreRequest {
         let s = self;
         w.i64(s.metadata_index);
         if f {
-            w.unsigned_varint(u32::from(!s.lost.is_empty()) + u32::from(s.checks_manifests) + u32::from(s.awaits_operations) + u32::from(!s.deleted_topics.is_empty()));
+            w.unsigned_varint(u32::from(!s.lost.is_empty()) + u32::from(s.checks_manifests) + u32::from(s.awaits_operations) + u32::from(!s.deleted_topics.is_empty()) + u32::from(!s.ended_topics.is_empty()));
             if !s.lost.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.lost, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
             if s.checks_manifests { w.tagged_field(1, |w| { w.bool(s.checks_manifests); Ok(()) })?; }
             if s.awaits_operations { w.tagged_field(2, |w| { w.bool(s.awaits_operations); Ok(()) })?; }
             if !s.deleted_topics.is_empty() { w.tagged_field(3, |w| { w.array(f, &s.deleted_topics, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
+            if !s.ended_topics.is_empty() { w.tagged_field(4, |w| { w.array(f, &s.ended_topics, |w, x| { w.uuid(*x); Ok(()) })?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -63,6 +66,7 @@ impl StoreRequest {
         s.checks_manifests = g.bool();
         s.awaits_operations = g.bool();
         s.deleted_topics = (0..g.count()).map(|_| g.uuid()).collect();
+        s.ended_topics = (0..g.count()).map(|_| g.uuid()).collect();
         let _ = (g, v);
         s
     }
@@ -174,6 +178,7 @@ pub struct StoredEnd {
     pub end_offset: i64,
     pub is_tiered: bool,
     pub problem: StrBytes,
+    pub leader_epoch: i32,
 }
 
 impl StoredEnd {
@@ -188,6 +193,7 @@ impl StoredEnd {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.problem = r.string(f, "problem")?,
+                    1 => s.leader_epoch = r.i32()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -204,8 +210,9 @@ impl StoredEnd {
         w.i64(s.end_offset);
         w.bool(s.is_tiered);
         if f {
-            w.unsigned_varint(u32::from(!s.problem.is_empty()));
+            w.unsigned_varint(u32::from(!s.problem.is_empty()) + u32::from(s.leader_epoch != 0));
             if !s.problem.is_empty() { w.tagged_field(0, |w| { w.string(f, &s.problem)?; Ok(()) })?; }
+            if s.leader_epoch != 0 { w.tagged_field(1, |w| { w.i32(s.leader_epoch); Ok(()) })?; }
         }
         Ok(())
     }
@@ -220,6 +227,7 @@ impl StoredEnd {
         s.end_offset = g.i64();
         s.is_tiered = g.bool();
         s.problem = g.string();
+        s.leader_epoch = g.i32();
         let _ = (g, v);
         s
     }

@@ -15,7 +15,7 @@ use futures::FutureExt as _;
 use object_store::ObjectStore;
 use strandline_admin_api::types::{CopyOutcome, GapKind};
 use strandline_log::JournalOptions;
-use strandline_metadata::{RestoredBy, SimulatedLog, level};
+use strandline_metadata::{EPOCHS_PER_LIFE, RestoredBy, SimulatedLog, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
@@ -26,6 +26,7 @@ use crate::points::point_reader::{EARLIER_POINT, Point, cluster_in, is_paused, p
 use crate::points::retention::{FormerSetting, Retention};
 use crate::restore::access_changes::AccessChanges;
 use crate::restore::deleted_tails::carry_over;
+use crate::restore::former_ends::FormerEnds;
 use crate::restore::log_restore::{
     LogRestore, Moment, RestoredLog, WantedLog, close_journal, open_journal,
 };
@@ -53,6 +54,8 @@ pub struct Restore {
     /// Restore the newest point at or before this time, in milliseconds since 1970; `None` restores
     /// everything in the store.
     pub at_ms: Option<i64>,
+    /// Whether it creates a second cluster, whose readers have seen no offsets yet.
+    pub is_copy: bool,
     /// Data directory of the restored broker.
     pub data_dir: PathBuf,
     /// Its id.
@@ -119,6 +122,10 @@ pub struct RestoredTopic {
     pub unexplained: i64,
     /// Offsets at which the recovered broker had records that the store's history does not have.
     pub superseded: i64,
+    /// Offsets after the restored ones that stay empty, because the former cluster may have used them.
+    pub skipped: i64,
+    /// Whether that is an estimate, because the store does not know where the partitions ended.
+    pub is_skip_estimated: bool,
     /// Partitions whose ends the point does not know, or that have a commit in doubt.
     pub uncertain: usize,
     /// Whether its records are uploaded to the store.
@@ -183,7 +190,11 @@ impl Restore {
             logs.index(&point, &catalog, self.at_ms.is_none()).await?;
             left_out = left_out::find(&logs, &catalog, &point, &erasures).await?;
         }
-        let restored = self.restore_logs(&logs, &point, &progress).await?;
+        let mut restored = self.restore_logs(&logs, &point, &progress).await?;
+        // Without a point, the topics get names that no reader knows.
+        if has_point && !self.is_copy {
+            self.skip_former_offsets(&logs, &catalog, &point, &mut restored).boxed().await?;
+        }
         let topics = topics(&point, &restored);
         let mut outcome = restore_outcome::of(&point, &logs, &restored, &topics, self.at_ms);
         // Without --at, the later tails make up for a damaged point, except for its new partitions.
@@ -381,6 +392,33 @@ impl Restore {
         Ok(restored.await?.into_iter().collect())
     }
 
+    /// A link copies the lost records again, so its topics continue where they are.
+    async fn skip_former_offsets(
+        &self,
+        logs: &LogRestore,
+        catalog: &Catalog,
+        point: &Point,
+        restored: &mut HashMap<TopicPartition, RestoredLog>,
+    ) -> Result<(), RestoreError> {
+        let (backup, now) = (&logs.backup, self.clock.unix_millis());
+        let newest = Point::newest_unless(backup, catalog, &point.object, now).await?;
+        let mut ends = FormerEnds::read(backup, catalog, newest.as_ref().unwrap_or(point)).await?;
+        match self.at_ms {
+            Some(_) => ends.read_later(backup, catalog).await?,
+            None => ends.note_damage(&logs.tails),
+        }
+        let leader_epoch = catalog.next_life(point.metadata.life()).saturating_mul(EPOCHS_PER_LIFE);
+        for topic in point.metadata.topology().topics().filter(|it| it.active_link().is_none()) {
+            for (partition, former) in (0..).zip(ends.of(topic)) {
+                let tp = TopicPartition { topic_id: topic.id, partition };
+                if let Some(log) = restored.get_mut(&tp) {
+                    logs.skip_former_offsets(tp, log, former, leader_epoch).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Moves everything into place. The metadata goes last, because it is what makes a directory
     /// the data directory of a broker.
     fn finish(&self, unfinished: &Path) -> Result<(), RestoreError> {
@@ -414,6 +452,8 @@ fn topics(
         restored.purged += log.purged;
         restored.unexplained += log.unexplained;
         restored.superseded += log.superseded;
+        restored.skipped += log.offsets.end - log.offsets.records_end;
+        restored.is_skip_estimated |= log.is_end_estimated;
         restored.uncertain += usize::from(uncertain.contains(tp) || log.is_commit_in_doubt);
         restored.is_tiered |= log.offsets.is_tiered;
         restored.is_paused = is_paused(topology, &tp.topic_id);

@@ -20,6 +20,7 @@ use strandline_tiering::{BackupStore, Catalog, NamedSegment, Tier, TierError, Ti
 
 use crate::error::{RestoreError, is_damage};
 use crate::points::point_reader::{Manifests, Point};
+use crate::restore::former_ends::FormerEnd;
 use crate::restore::log_source::{GapCause, LogSource};
 use crate::restore::transactions::{PointEnd, RestoredTransactions, place};
 use crate::tails::tail_index::TailIndex;
@@ -99,6 +100,10 @@ pub(crate) struct RestoredLog {
     pub(crate) unexplained: i64,
     /// Number of offsets at which the former journal has records that the log does not have.
     pub(crate) superseded: i64,
+    /// The end before the markers that the restore has added.
+    pub(crate) stored_end: i64,
+    /// Whether the offsets that stay empty at its end are an estimate.
+    pub(crate) is_end_estimated: bool,
     /// See [`COMMIT_IN_DOUBT`].
     pub(crate) is_commit_in_doubt: bool,
 }
@@ -174,9 +179,7 @@ impl LogRestore {
             marked_producers: wanted.marked_producers.clone(),
         };
         let mut undeleted = (source.newest_start - start).max(0);
-        let mut skipped = 0;
-        let mut purged = 0;
-        let mut unexplained = 0;
+        let (mut skipped, mut purged, mut unexplained) = (0, 0, 0);
         let mut has_later_gap = false;
         // Otherwise the producer state of the last segment knows the markers.
         let lacks_markers = start > self.tables.partition_state(&wanted.tp).tiered_end_offset;
@@ -205,7 +208,8 @@ impl LogRestore {
             }
             undeleted -= (gap.end.min(source.newest_start) - gap.start).max(0);
         }
-        let lacking = (source.known_end - log.log_end_offset()).max(0);
+        let stored_end = log.log_end_offset();
+        let lacking = (source.known_end - stored_end).max(0);
         let missing = start - source.log_start + skipped - purged - unexplained + lacking;
         let superseded = source.count_superseded(&log);
         let (transactions, is_tiered) = (Arc::clone(&self.transactions), wanted.is_tiered);
@@ -218,7 +222,8 @@ impl LogRestore {
                 transactions.abort_later(&log, &point_end, now)?;
             }
             transactions.end_unknown(&log, now)?;
-            let offsets = RestoredOffsets { start, end: log.log_end_offset(), is_tiered };
+            let end = log.log_end_offset();
+            let offsets = RestoredOffsets { start, records_end: end, end, is_tiered };
             let readable = offsets.end - start - skipped;
             Ok(RestoredLog {
                 offsets,
@@ -228,10 +233,34 @@ impl LogRestore {
                 purged,
                 unexplained,
                 superseded,
+                stored_end,
+                is_end_estimated: false,
                 is_commit_in_doubt: is_commit_in_doubt && lacks_markers,
             })
         })
         .await
+    }
+
+    /// Leaves the offsets empty that a restored log may have used before. They get a `leader_epoch`
+    /// that the lost records cannot have had, so that clients which check epochs notice the loss.
+    pub(crate) async fn skip_former_offsets(
+        &self,
+        tp: TopicPartition,
+        restored: &mut RestoredLog,
+        former: FormerEnd,
+        leader_epoch: i32,
+    ) -> Result<(), RestoreError> {
+        let next = former.next_offset(restored.offsets.end);
+        if next == restored.offsets.end {
+            return Ok(());
+        }
+        let log = self.journal.log(&tp).ok_or(LogError::Stopped)?;
+        let (transactions, now) =
+            (self.transactions.in_epoch(leader_epoch), self.clock.unix_millis());
+        blocking(move || transactions.leave_empty(&log, next, now)).await?;
+        (restored.offsets.records_end, restored.offsets.end) = (restored.stored_end, next);
+        restored.is_end_estimated = former.is_estimate();
+        Ok(())
     }
 
     /// Appends `batches` and all that follows them. If the log continues after a gap, this returns

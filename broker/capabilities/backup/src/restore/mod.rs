@@ -5,6 +5,8 @@ pub(crate) mod admission;
 pub(crate) mod cluster_copy;
 pub(crate) mod cluster_restore;
 pub(crate) mod deleted_tails;
+pub(crate) mod deletion;
+pub(crate) mod former_ends;
 pub(crate) mod left_out;
 pub(crate) mod log_restore;
 pub(crate) mod log_source;

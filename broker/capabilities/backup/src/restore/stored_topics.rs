@@ -36,15 +36,16 @@ use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
 use thiserror::Error;
 
 use crate::error::{RestoreError, RestorePointError};
-use crate::points::elections::surviving_end;
 use crate::points::point_reader::{
     EARLIER_POINT, Point, UNCERTAIN, has_paused_uploads, point_date,
 };
 use crate::points::restore_points::{Effort, RestorePoints, newest_tails};
 use crate::points::retention::changed_defaults;
 use crate::restore::admission::Admission;
+use crate::restore::deletion;
+use crate::restore::former_ends::FormerEnd;
 use crate::restore::log_restore::{
-    COMMIT_IN_DOUBT, LogRestore, Moment, RestoredLog, Scratch, WantedLog,
+    COMMIT_IN_DOUBT, LogRestore, Moment, RestoredLog, Scratch, WantedLog, blocking,
 };
 use crate::restore::transactions::RestoredTransactions;
 use crate::tails::tail_prefetch::LogWork;
@@ -179,6 +180,8 @@ pub(crate) struct Target {
     /// The ids that it had before, if it replaces a topic.
     predecessors: Vec<Uuid>,
     table_may_differ: bool,
+    /// By partition, where the topic has ended whose name it takes. Empty for a clone.
+    pub(crate) former_ends: Vec<FormerEnd>,
 }
 
 impl Target {
@@ -198,6 +201,7 @@ impl Target {
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
             predecessors: Vec::new(),
             table_may_differ,
+            former_ends: Vec::new(),
         }
     }
 
@@ -222,6 +226,7 @@ impl Target {
             id: note.topic_id,
             configs: BTreeMap::clone(&former.configs),
             table_may_differ: false,
+            former_ends: Vec::new(),
             replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
             origins: note.origins.to_vec(),
             predecessors: Vec::new(),
@@ -265,7 +270,7 @@ impl WrittenTopic {
             let known = point.ends.get(&TopicPartition { topic_id: former.id, partition });
             known
                 .map_or_else(|| former.table_end(partition), |known| known.end_offset)
-                .min(log.offsets.end)
+                .min(log.offsets.records_end)
         };
         let ends = (0..).zip(&self.logs).map(shared).collect();
         self.table = former.table_for_successor(point.metadata.tables(), ends);
@@ -513,6 +518,8 @@ impl StoredTopics {
     ) -> Result<StoredTopic, StoredTopicError> {
         let _one = self.working.lock().await;
         let _running = self.points.service.operations.begin();
+        // Another broker may have deleted the topic, and noted its ends, a moment ago.
+        self.metadata.catch_up().await.map_err(RestorePointError::from)?;
         if self.metadata.topology().topic_by_name(topic.tenant, topic.name).is_some() {
             return Err(StoredTopicError::Unknown(format!(
                 "topic {} already exists. If a client or a link has recreated it, stop the client \
@@ -533,7 +540,7 @@ impl StoredTopics {
         let former = note.former.as_ref().ok_or_else(unknown)?;
         self.check_age(note.deleted_timestamp)?;
         let target = Target::of_deleted(&note, former, &self.metadata.topology());
-        let target = target.admitted(former.leader_epochs.len(), admission)?;
+        let mut target = target.admitted(former.leader_epochs.len(), admission)?;
         let tables = Tables::of_deleted(&note);
         let sources = Source::of_deleted(note.topic_id, former, &tables);
         let (dir, index) = (&self.options.dir, self.metadata.applied_index());
@@ -548,19 +555,24 @@ impl StoredTopics {
             if !has_any && !is_tiered {
                 return Err(not_stored(topic.label));
             }
-            let ends = self.ends_before_deletion(&note, former).await?;
+            let ends = deletion::ends(&self.tier.backup(), &note, self.points.now_ms()).await?;
+            // A link copies the lost records again.
+            if !deletion::is_linked(former) {
+                target.former_ends.clone_from(&ends);
+            }
             let mut written = self.write(&logs, &sources, target).await?;
-            for (log, end) in written.logs.iter_mut().zip(ends) {
-                log.missing += (end - log.offsets.end).max(0);
+            for (log, end) in written.logs.iter_mut().zip(&ends) {
+                log.missing += (end.known - log.stored_end).max(0);
             }
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             written.create(&self.metadata).await?;
             let mut undeleted = written.summary(topic.label, note.deleted_timestamp);
-            if has_paused_uploads(&former.configs) {
-                let detail =
-                    "Left out: any records that were written while the uploads were paused";
-                undeleted.outcome.add(GapKind::NotUploaded, Some(topic.label), detail);
-            }
+            deletion::report(
+                &note,
+                topic.label,
+                has_paused_uploads(&former.configs),
+                &mut undeleted.outcome,
+            );
             Ok(undeleted)
         };
         let undeleted = undeleted.boxed().await;
@@ -583,27 +595,6 @@ impl StoredTopics {
             None => named.max_by_key(|note| note.deleted_timestamp),
         };
         note.cloned()
-    }
-
-    /// Where the partitions of a deleted topic ended in the last point before its deletion, or zero.
-    /// Its note has no ends, so only that point shows that the last tails are lost.
-    async fn ends_before_deletion(
-        &self,
-        note: &DeletedTopic,
-        former: &FormerTopic,
-    ) -> Result<Vec<i64>, RestoreError> {
-        let backup = self.tier.backup();
-        let catalog = backup.catalog().await?;
-        let mut earlier = catalog.candidates(Some(note.deleted_timestamp), self.points.now_ms());
-        // A restore may have discarded the records of another life.
-        earlier.retain(|point| point.store_id == backup.store_id());
-        let point = Point::first_readable(&backup, earlier, &mut Vec::new()).await?;
-        let end = |(partition, unclean_epoch): (i32, &i32)| {
-            let tp = TopicPartition { topic_id: note.topic_id, partition };
-            let end = point.as_ref().and_then(|point| surviving_end(point, tp, *unclean_epoch));
-            end.filter(|end| end.is_tiered).map_or(0, |end| end.end_offset)
-        };
-        Ok((0..).zip(former.unclean_epochs.iter()).map(end).collect())
     }
 
     /// Reads the directories of the tails that may have the newest records of a deleted topic.
@@ -662,8 +653,9 @@ impl StoredTopics {
         sources: &[Source],
         target: Target,
     ) -> Result<WrittenTopic, RestoreError> {
-        let partitions = sources.iter().map(|source| {
-            let work = self.write_partition(logs, source, target.id).boxed();
+        let partitions = sources.iter().enumerate().map(|(partition, source)| {
+            let former_end = target.former_ends.get(partition).copied().unwrap_or_default();
+            let work = self.write_partition(logs, source, target.id, former_end).boxed();
             LogWork { tp: source.wanted.tp, from: 0, work }
         });
         let written = logs.for_each_log(partitions.collect(), CONCURRENT_PARTITIONS).await?;
@@ -676,6 +668,7 @@ impl StoredTopics {
         logs: &LogRestore,
         source: &Source,
         id: Uuid,
+        former_end: FormerEnd,
     ) -> Result<(StoredHistory, RestoredLog, u64), RestoreError> {
         let from = source.wanted.tp;
         let to = TopicPartition { topic_id: id, ..from };
@@ -684,6 +677,10 @@ impl StoredTopics {
         restored.missing += missing;
         restored.readable -= missing;
         let log = logs.journal.log(&from).ok_or(LogError::Stopped)?;
+        let leader_epoch = source.leader_epoch.max(log.latest_leader_epoch());
+        logs.skip_former_offsets(from, &mut restored, former_end, leader_epoch + 1).await?;
+        let flushed = Arc::clone(&log);
+        blocking(move || Ok(flushed.flush()?)).await?;
         log.roll();
         let segments = log.sealed_segments().into_iter();
         let segments: Vec<_> =

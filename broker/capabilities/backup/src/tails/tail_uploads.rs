@@ -278,6 +278,17 @@ impl TailUploads {
         self.put_all(all, Duration::ZERO).boxed().await
     }
 
+    /// Records that this broker has stopped, and has uploaded all that it led.
+    pub(crate) async fn record_stop(&self) -> Result<(), TierError> {
+        if self.metadata.topology().level < level::CLEAN_STOPS {
+            return Ok(());
+        }
+        self.tier.claim().await?;
+        self.tier.confirm().await?;
+        let (broker_id, incarnation) = (self.metadata.broker_id(), self.metadata.incarnation());
+        self.tier.backup().put_stop(broker_id, incarnation, self.clock.unix_millis()).await
+    }
+
     /// `None` if the broker no longer leads the partition.
     fn inspect(&self, partition: &Partition) -> Option<(Unstored, StoredEnd)> {
         let leader_epoch = partition.leader_epoch()?;
@@ -296,7 +307,15 @@ impl TailUploads {
         let offsets = next.unwrap_or(end_offset)..end_offset;
         let unstored = Unstored { log: Arc::clone(partition.log()), leader_epoch, offsets };
         let (topic_id, partition, problem) = (tp.topic_id, tp.partition, problem.into());
-        Some((unstored, StoredEnd { topic_id, partition, end_offset, is_tiered, problem }))
+        let end = StoredEnd {
+            topic_id,
+            partition,
+            end_offset,
+            is_tiered,
+            problem,
+            ..StoredEnd::default()
+        };
+        Some((unstored, end))
     }
 
     /// Uploads several objects at once, and counts each as stored only after all earlier ones.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use strandline_log::{Backfill, Journal, PartitionLog};
 use strandline_metadata::Metadata;
+use strandline_metadata::records::DeletedEnd;
 use strandline_metadata::records::SetLogStart;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::clock::Clock;
@@ -55,6 +56,12 @@ impl BrokerTier {
     /// Waits until this broker's partitions have the roles that its metadata gives them now.
     pub async fn roles_applied(&self) {
         self.partitions.applied(self.metadata.topology().index).await;
+    }
+
+    /// Where the partitions of these deleted topics have ended, if this broker led them. Each end is
+    /// returned once.
+    pub fn take_deleted_ends(&self, topic_ids: &[Uuid]) -> Vec<(Uuid, DeletedEnd)> {
+        self.partitions.deleted_ends.take(topic_ids)
     }
 
     /// Seals the partitions of these topics that this broker uploads, and waits until their stable

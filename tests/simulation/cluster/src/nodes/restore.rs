@@ -59,6 +59,7 @@ impl Cluster {
         let (data_dir, simulated_log) = (disk.dir.clone(), Some(disk.log.clone()));
         self.simulator.start(node, move |clock| async move {
             let restore = Restore {
+                is_copy: false,
                 store,
                 at_ms: None,
                 journal: small_journal(JournalOptions::new(&data_dir), file_bytes),

@@ -26,8 +26,8 @@ use strandline_metadata::records::{
     AbortTransaction, DeleteTopic, RestoreGroup, TransactionRecord,
 };
 use strandline_metadata::{
-    COORDINATOR_SHARDS, Command, Limit, Metadata, ProposeError, Tables, TenantState,
-    TransactionState, tenant_of_key,
+    COORDINATOR_SHARDS, Command, Limit, Metadata, ProposeError, RestoredOffsets, Tables,
+    TenantState, TransactionState, tenant_of_key,
 };
 use strandline_protocol::TopicPartition;
 use strandline_tiering::Catalog;
@@ -39,6 +39,7 @@ use self::plan::{Plan, Present, actions, group_name, groups_of, label, obstacle,
 use crate::error::{RestoreError, RestorePointError};
 use crate::points::point_reader::{Point, partition_name, point_date};
 use crate::points::restore_points::{Effort, Taken};
+use crate::restore::former_ends::FormerEnds;
 use crate::restore::stored_topics::{
     StoredTopicError, StoredTopics, Target, WrittenTopic, is_erased,
 };
@@ -133,8 +134,10 @@ impl TenantRestoration<'_> {
         }
         self.unless_cancelled(self.wait_for_members()).await??;
         let Taken { created_ms, incomplete, .. } = points.take(Effort::Verified).boxed().await?;
-        let plan = self.plan(&point, &self.newest_point().boxed().await?, &incomplete)?;
-        let written = self.write_topics(&point, &catalog, &plan).boxed().await?;
+        let newest = self.newest_point().boxed().await?;
+        let plan = self.plan(&point, &newest, &incomplete)?;
+        let former_ends = FormerEnds::at(&newest);
+        let written = self.write_topics(&point, &catalog, &plan, &former_ends).boxed().await?;
         points.store_before_deletion(Vec::new(), UPLOAD_TIMEOUT).await;
         self.check_unchanged(&plan, &written)?;
         let RestoreTenant { tenant, at_ms, .. } = self.request;
@@ -306,6 +309,7 @@ impl TenantRestoration<'_> {
         point: &Point,
         catalog: &Catalog,
         plan: &Plan,
+        former_ends: &FormerEnds<'_>,
     ) -> Result<Vec<WrittenTopic>> {
         let dir = self.topics.restore_dir();
         let (tables, index) = (point.metadata.tables().clone(), point.metadata.index());
@@ -322,6 +326,7 @@ impl TenantRestoration<'_> {
                 let mut target =
                     Target::of_restored(point, topic, &self.topics.metadata.topology());
                 self.topics.pin_former_defaults(point, &mut target);
+                target.former_ends = former_ends.of(topic);
                 let name = label(topic);
                 let mut new = self.topics.write_clone(point, &logs, topic, &name, target).await?;
                 new.inherit_table(point, topic);
@@ -385,6 +390,8 @@ impl TenantRestoration<'_> {
             .iter()
             .map(|topic| DeleteTopic { topic_id: topic.id, is_forced: true }.into());
         self.propose_all(deletions.collect()).await?;
+        let deleted = plan.deleted.iter().map(|topic| topic.id).collect();
+        self.topics.points.note_deleted_ends(deleted, UPLOAD_TIMEOUT).boxed().await;
         let mut successors = Successors::new();
         for (former, new) in plan.restored.iter().zip(written) {
             let created = new.create(self.metadata).await;
@@ -392,7 +399,7 @@ impl TenantRestoration<'_> {
                 .map_err(|error| format!("cannot create the topic {}: {error}", label(former)))?;
             for (partition, log) in (0..).zip(&new.logs) {
                 let tp = |topic_id| TopicPartition { topic_id, partition };
-                successors.insert(tp(former.id), (tp(new.target.id), log.offsets.end));
+                successors.insert(tp(former.id), (tp(new.target.id), log.offsets));
             }
         }
         let restored = |id| offsets::restored_group(point.metadata.tables(), id, &successors);
@@ -443,7 +450,7 @@ impl TenantRestoration<'_> {
                 return Err(format!("the topic {} was created meanwhile", label(&topic)));
             }
         }
-        for (former, (tp, end)) in successors {
+        for (former, (tp, RestoredOffsets { end, .. })) in successors {
             if after.ends.get(tp).map(|found| found.end_offset) != Some(*end) {
                 let name = partition_name(point.metadata.topology(), former);
                 return Err(format!("the leader of {name} does not report the end offset {end}"));

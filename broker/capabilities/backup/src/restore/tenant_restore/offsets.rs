@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use strandline_metadata::Tables;
 use strandline_metadata::records::{OffsetCommit, OffsetCommitTopic, RestoreGroup, ShareOffset};
+use strandline_metadata::{RestoredOffsets, Tables};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 
-/// For each partition of the point, the partition that has its records now, and its end offset.
-pub(super) type Successors = HashMap<TopicPartition, (TopicPartition, i64)>;
+/// For each partition of the point, the partition that has its records now, and its offsets.
+pub(super) type Successors = HashMap<TopicPartition, (TopicPartition, RestoredOffsets)>;
 
-/// The offsets that a group has in `former`, none of them after the end of its restored partition.
+/// The offsets that a group has in `former`, as [`RestoredOffsets::position`] moves them.
 pub(super) fn restored_group(
     former: &Tables,
     group_id: &StrBytes,
@@ -18,11 +18,12 @@ pub(super) fn restored_group(
 ) -> RestoreGroup {
     let mut topics: BTreeMap<Uuid, Vec<OffsetCommit>> = BTreeMap::new();
     for (tp, committed) in former.offsets(group_id) {
-        let Some(&(tp, end)) = successors.get(&tp) else { continue };
+        let Some(&(tp, log)) = successors.get(&tp) else { continue };
+        let offset = log.position(committed.offset);
         topics.entry(tp.topic_id).or_default().push(OffsetCommit {
             partition: tp.partition,
-            offset: committed.offset.min(end),
-            leader_epoch: if committed.offset <= end { committed.leader_epoch } else { -1 },
+            offset,
+            leader_epoch: if offset == committed.offset { committed.leader_epoch } else { -1 },
             metadata: committed.metadata,
             ..OffsetCommit::default()
         });
@@ -30,8 +31,8 @@ pub(super) fn restored_group(
     let topics =
         topics.into_iter().map(|(topic_id, partitions)| OffsetCommitTopic { topic_id, partitions });
     let shares = former.share_partitions(group_id).into_iter().filter_map(|(tp, state)| {
-        let &(TopicPartition { topic_id, partition }, end) = successors.get(&tp)?;
-        Some(ShareOffset { topic_id, partition, start_offset: state.start_offset.min(end) })
+        let &(TopicPartition { topic_id, partition }, log) = successors.get(&tp)?;
+        Some(ShareOffset { topic_id, partition, start_offset: log.position(state.start_offset) })
     });
     RestoreGroup { group_id: group_id.clone(), topics: topics.collect(), shares: shares.collect() }
 }

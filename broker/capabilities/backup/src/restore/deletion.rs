@@ -1,0 +1,82 @@
+//! What an undelete can know of the moment at which its topic was deleted.
+
+use strandline_admin_api::types::{CopyOutcome, GapKind};
+use strandline_metadata::{DeletedTopic, FormerTopic};
+use strandline_protocol::TopicPartition;
+use strandline_settings::topic_settings::LINK_NAME;
+use strandline_tiering::BackupStore;
+
+use crate::error::RestoreError;
+use crate::points::elections::surviving_end;
+use crate::points::point_reader::Point;
+use crate::restore::former_ends::FormerEnd;
+
+/// Partitions that a report names.
+const PARTITIONS_MAX: usize = 20;
+
+/// Where the partitions have ended. Where no leader has reported that, the last point before the
+/// deletion still shows whether tails are lost.
+pub(super) async fn ends(
+    backup: &BackupStore,
+    note: &DeletedTopic,
+    now_ms: i64,
+) -> Result<Vec<FormerEnd>, RestoreError> {
+    let Some(former) = &note.former else { return Ok(Vec::new()) };
+    let catalog = backup.catalog().await?;
+    let mut earlier = catalog.candidates(Some(note.deleted_timestamp), now_ms);
+    // A restore may have discarded the records of another life.
+    earlier.retain(|point| point.store_id == backup.store_id());
+    let point = Point::first_readable(backup, earlier, &mut Vec::new()).await?;
+    let end = |(partition, unclean_epoch): (i32, &i32)| {
+        let tp = TopicPartition { topic_id: note.topic_id, partition };
+        let end = point.as_ref().and_then(|point| surviving_end(point, tp, *unclean_epoch));
+        let in_point = end.filter(|end| end.is_tiered).map_or(0, |end| end.end_offset);
+        match note.positions().map(|_| FormerEnd::of_deleted(note, partition)) {
+            Some(end) if end.is_estimate() => FormerEnd::at_least(end.known.max(in_point)),
+            Some(end) => end,
+            None => FormerEnd::exactly(in_point),
+        }
+    };
+    Ok((0..).zip(&former.unclean_epochs).map(end).collect())
+}
+
+/// Whether a link writes the topic again after its undelete.
+pub(super) fn is_linked(former: &FormerTopic) -> bool {
+    former.configs.get(LINK_NAME.name).is_some_and(|link| !link.is_empty())
+}
+
+/// Adds to `outcome` what the topic may lack besides the offsets that are known to be missing.
+pub(super) fn report(note: &DeletedTopic, label: &str, is_paused: bool, outcome: &mut CopyOutcome) {
+    let mut add = |kind, detail: String| outcome.add(kind, Some(label), detail);
+    if is_paused {
+        let detail = "Left out: any records that were written while the uploads were paused";
+        add(GapKind::NotUploaded, detail.to_owned());
+    }
+    let Some(positions) = note.positions() else {
+        let detail = "Left out: the offsets of groups, and any records that could not be uploaded \
+            at the deletion, because the cluster was below level 10 then. Set the offsets with \
+            `strandline group reset` before the consumers start";
+        return add(GapKind::NotUploaded, detail.to_owned());
+    };
+    let unknown = (0..).zip(&positions.ends).filter(|(_, end)| **end < 0 && !is_paused);
+    let unknown: Vec<_> = unknown.map(|(partition, _)| format!("{label}-{partition}")).collect();
+    if !unknown.is_empty() {
+        let (named, more) = unknown.split_at(unknown.len().min(PARTITIONS_MAX));
+        let more =
+            if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+        let detail = format!(
+            "Missing: any records of {}{more} that were not uploaded before the deletion, when no \
+             leader reported their end",
+            named.join(", ")
+        );
+        add(GapKind::Uncertain, detail);
+    }
+    if positions.lacks_groups {
+        let detail = format!(
+            "Missing: the offsets of the groups that read {label}, because too many offsets of \
+             deleted topics were kept already. Set them with `strandline group reset` before the \
+             consumers start"
+        );
+        add(GapKind::Lost, detail);
+    }
+}
