@@ -192,13 +192,38 @@ impl Topic {
         self.logs.iter_mut().for_each(|log| log.decide(producer, outcome));
     }
 
-    /// What a clone or an undelete makes of the topic: it has no groups and no link, and its open
-    /// transactions are aborted.
+    /// What a clone makes of the topic: it has no groups and no link, and its open transactions are
+    /// aborted.
     pub fn copy(&self, history: u64) -> Self {
         let mut copy = Self { history, is_linked: false, offsets: Offsets::new(), ..self.clone() };
         copy.is_original = false;
         copy.logs.iter_mut().for_each(Log::abort_open);
         copy
+    }
+
+    /// A restore moves a group past the offsets that it has skipped, but never past a record.
+    pub fn follow_skipping_groups(&mut self, seen: &SeenTopic) {
+        for (key @ (_, partition), (offset, _)) in &mut self.offsets {
+            let log = usize::try_from(*partition).ok().and_then(|index| seen.logs.get(index));
+            let Some((log, (found, _))) = log.zip(seen.offsets.get(key)) else { continue };
+            let Read { end, records, .. } = &log.uncommitted;
+            if (*offset..=*end).contains(found) && records.iter().all(|(at, _)| at < offset) {
+                *offset = *found;
+            }
+        }
+    }
+
+    /// Checks that the topic that a restore has put in its place will use none of its offsets again.
+    pub fn check_offsets_are_skipped(&self, name: &str, seen: &SeenTopic) -> Result<(), Mismatch> {
+        let ends =
+            self.logs.iter().zip(&seen.logs).map(|(log, seen)| (log.end(), seen.uncommitted.end));
+        match ends.into_iter().find(|(former, next)| next < former) {
+            Some((former, next)) => {
+                let detail = format!("{name} continues at {next}, and had reached {former}");
+                Err(Mismatch::wrong("an offset is used twice", detail))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Empty if it was not set.

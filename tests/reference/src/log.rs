@@ -5,6 +5,9 @@ use std::ops::Range;
 
 use super::{Mismatch, Read, Record, SeenLog};
 
+/// The fewest offsets that a restore skips if it does not know where a log has ended.
+const SKIPPED_MIN: i64 = 100_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     /// Written outside a transaction.
@@ -112,7 +115,7 @@ impl Log {
     }
 
     /// Where a restored log ends without the markers that abort the open transactions of this one.
-    /// The original log may have records at their offsets.
+    /// The original log may have records at their offsets, and at those that the restore has skipped.
     ///
     /// A partition joins a transaction before it gets its first record. If the log continued with
     /// a transaction `later`, that one may have a marker too.
@@ -126,7 +129,10 @@ impl Log {
         let markers = open.collect::<BTreeSet<_>>().len() + usize::from(joining);
         let markers = i64::try_from(markers).unwrap_or(i64::MAX);
         let after_records = read.records.last().map_or(read.start, |(offset, _)| offset + 1);
-        (read.end - markers).max(after_records)
+        match read.end - after_records {
+            SKIPPED_MIN.. => after_records,
+            _ => (read.end - markers).max(after_records),
+        }
     }
 
     /// [`Self::restored`] for a log that was not tiered: the restore owes none of its records.

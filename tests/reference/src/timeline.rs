@@ -184,5 +184,6 @@ impl Window<'_> {
             // They are cut to the end of the empty log.
             topic.offsets.clone_from(&seen.offsets);
         }
+        topic.follow_skipping_groups(seen);
     }
 }

@@ -7,7 +7,8 @@ use super::eventually;
 use super::node::Node;
 use super::promises::expect_failure;
 use super::site::Site;
-use super::topic::{SEALED, Topic};
+use super::topic::{ONE_IN_SYNC, SEALED, Topic};
+use super::used_offsets::read_as;
 use crate::shared::common::remove_objects;
 
 const LOST: &str = "a record that is lost";
@@ -51,7 +52,6 @@ pub(super) fn clone(site: &mut Site) -> Result<()> {
     expect_failure(&site.node()?.restore(Some(at))?, MISSING)
 }
 
-/// Nothing but the point before the deletion shows that the topic had further records.
 pub(super) fn undelete(site: &mut Site) -> Result<()> {
     let node = start(site)?;
     let orders = Topic::create(&node, "orders", &[])?;
@@ -67,6 +67,59 @@ pub(super) fn undelete(site: &mut Site) -> Result<()> {
     eventually(|| node.admin("restore-point list")?.output())?;
     expect_failure(&node.admin("topic undelete orders")?.finish()?, MISSING)?;
     orders.expect(&node, &kept)
+}
+
+/// The leader tells where the topic ended, although no object and no point does.
+pub(super) fn long_outage(site: &mut Site) -> Result<()> {
+    let node = start(site)?;
+    let orders = Topic::create(&node, "orders", &[])?;
+    let kept = orders.write(&node, "kept")?;
+    node.snapshot()?;
+    take_store_away(site)?;
+    let end = orders.append(&node, LOST)?;
+    node.client("topic delete orders")?.output()?;
+    bring_store_back(site)?;
+    eventually(|| node.admin("restore-point list")?.output())?;
+    expect_failure(&node.admin("topic undelete orders")?.finish()?, MISSING)?;
+    orders.expect(&node, &kept)?;
+    ensure!(
+        orders.append(&node, "new")? == end + 20,
+        "the new records do not follow the lost ones"
+    );
+    Ok(())
+}
+
+pub(super) fn no_leader(site: &mut Site) -> Result<()> {
+    site.set("tier.tail.interval", "3600000");
+    let mut nodes = super::clusters::found(site)?;
+    let orders = Topic::create_at(&nodes[0], "orders", &[nodes[2].id()?], &[ONE_IN_SYNC])?;
+    let kept = orders.write(&nodes[0], "kept")?;
+    nodes[0].snapshot()?;
+    let end = orders.append(&nodes[0], LOST)?;
+    nodes[2].kill()?;
+    eventually(|| nodes[0].client("topic delete orders")?.output())?;
+    expect_failure(&nodes[0].admin("topic undelete orders")?.finish()?, "any records of orders-0")?;
+    orders.expect(&nodes[0], &kept)?;
+    ensure!(
+        orders.append(&nodes[0], "new")? >= end + 20,
+        "the offsets of the lost records are used again"
+    );
+    Ok(())
+}
+
+/// No restore point has the offset.
+pub(super) fn undeleted_groups(site: &mut Site) -> Result<()> {
+    let mut node = start(site)?;
+    Topic::create(&node, "orders", &[])?.write(&node, "order")?;
+    read_as(&node, "billing", 5)?;
+    node.client("topic delete orders")?.output()?;
+    node.stop()?;
+    node.start()?;
+    eventually(|| node.admin("restore-point list")?.output())?;
+    node.admin("topic undelete orders")?.output()?;
+    let next = read_as(&node, "billing", 1)?;
+    ensure!(next.trim() == "order-5", "the group continues with {next}");
+    Ok(())
 }
 
 /// A deletion repeats an upload that fails at once, so a short outage leaves no gap.

@@ -15,6 +15,7 @@ mod promises;
 mod remedies;
 mod site;
 mod topic;
+mod used_offsets;
 
 use std::time::{Duration, Instant};
 
@@ -71,6 +72,15 @@ const CHECKS: &[(&str, Check)] = &[
     ("a pause keeps what was uploaded", promises::paused_uploads),
     ("gaps: a clone and a restore report a lost segment", gaps::clone),
     ("gaps: an undelete reports lost tails", gaps::undelete),
+    ("gaps: an undelete names what an outage kept from the store", gaps::long_outage),
+    ("gaps: an undelete names a partition without a leader", gaps::no_leader),
+    ("gaps: an undelete brings back the offsets of groups", gaps::undeleted_groups),
+    ("offsets: a restore skips those that a crash may have lost", used_offsets::after_crash),
+    (
+        "offsets: after a clean stop, only discarded ones are skipped",
+        used_offsets::after_clean_stop,
+    ),
+    ("offsets: none is skipped after all brokers have stopped", used_offsets::cluster_stop),
     ("gaps: a deletion outlasts a short outage of the store", gaps::short_outage),
     ("gaps: a paused topic stays tiered in a restored cluster", gaps::resumed),
     ("gaps: a restore reports lost tails of a paused topic", gaps::paused),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use strandline_client::Fetched;
 use strandline_reference::{Log, Mismatch, Outcome, Read, Record, SeenLog};
 
+use super::clients::transactions::IDS;
 use super::key_order::{KeyOrder, OrderedGroup};
 use super::plan::{Place, Plan};
 use crate::cluster::CLOCK_ERROR_MAX_MS;
@@ -307,6 +308,10 @@ impl Ledger {
             let (former, owed) = (&self.partitions[place], &owed.partitions[place]);
             // The markers that the restore adds take the offsets of records that it lacks.
             let found_end = uncommitted.records.last().map_or(uncommitted.start, |it| it.0 + 1);
+            if uncommitted.end < former.log.end() {
+                let (next, end) = (uncommitted.end, former.log.end());
+                fail(format_args!("{place:?} uses offsets {next} to {end} again after a restore"));
+            }
             let mut log = Log::default();
             (log.start, log.may_be_compacted) = (owed.log.start, owed.log.may_be_compacted);
             for (offset, record, _) in former.log.entries(0..i64::MAX) {
@@ -323,16 +328,19 @@ impl Ledger {
             partition.delivered.split_off(&found_end);
             partition.accepted.clear();
             partition.order.restore(found_end);
+            // A group that has read everything moves to the end, which the abort markers follow.
+            let ends = (0..).take(IDS.len() + 1).map(|markers| uncommitted.end - markers);
+            let groups = self.commits.iter_mut().filter(|((_, other), _)| other == place);
+            groups.for_each(|(_, commits)| commits.sent.extend(ends.clone()));
         }
     }
 
-    /// The same for the groups. Offsets beyond a restored log are cut to its end.
+    /// The same for the groups.
     pub(super) fn restore_commits(&mut self, owed: &Self) {
         self.transactional_offsets.clone_from(&owed.transactional_offsets);
         for (key, commits) in &mut self.commits {
             commits.highest_acknowledged =
                 owed.commits.get(key).and_then(|it| it.highest_acknowledged);
-            commits.sent.extend(0..commits.sent.last().copied().unwrap_or(0));
         }
     }
 

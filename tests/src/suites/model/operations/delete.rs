@@ -3,6 +3,7 @@
 use anyhow::Result;
 use rand::rngs::SmallRng;
 
+use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::Topic;
 use crate::suites::model::world::{World, now, persist};
@@ -38,11 +39,15 @@ pub(super) fn delete(world: &mut World, name: &str) -> Result<()> {
     world.note(format_args!("delete {name}, as its tenant: {as_tenant}"));
     persist(|| world.cluster.address().delete_topic(name, as_tenant))?;
     let is_stored = topic.is_tiered() && world.cluster.is_whole() && now() - began < UPLOAD_WAIT_MS;
+    let mut deleted = topic.copy(topic.history);
+    if has_level(world, 10) {
+        deleted.offsets = topic.offsets;
+    }
     let reference = world.timeline.change();
     reference.topics.remove(name);
     reference.deleted.remove(name);
     if is_stored {
-        reference.deleted.insert(name.to_owned(), (topic.copy(topic.history), began));
+        reference.deleted.insert(name.to_owned(), (deleted, began));
     }
     world.wait_for_brokers(name)
 }

@@ -20,7 +20,7 @@ pub(super) const OPERATION: Operation =
 const RETENTION_MS: i64 = 1_000;
 
 /// One object of each kind stays: the owner, the lineage of a restored cluster, and its last point.
-const KEPT: [&str; 3] = ["/owner", ".life", ".point"];
+const KEPT: [&str; 4] = ["/owner", ".life", ".point", ".stop"];
 
 /// These stay as well: the bills, and the erasures that every restore must honour.
 const RECORDS: [&str; 2] = ["usage", "erasure"];

@@ -11,6 +11,7 @@ use strandline_harness::http::{get_ok, metric_sum};
 use super::produce::write_some;
 use super::restore_copy::{identify, may_have_expired, restore_words};
 use super::{Done, Needs, Operation, Role};
+use crate::suites::model::reference::{Reference, Seen};
 use crate::suites::model::world::{World, now, past_now, persist, pick};
 
 pub(super) const OPERATION: Operation = Operation {
@@ -92,6 +93,7 @@ pub(super) fn restore(
     let mut window = world.timeline.window(at);
     window.has_all_records = has_all_records;
     let mut state = identify(world, &window, world.cluster.any(), &report)?;
+    check_offsets_are_skipped(world, &state)?;
     for topic in state.topics.values_mut() {
         topic.history = world.next_number();
     }
@@ -101,4 +103,17 @@ pub(super) fn restore(
     }
     // From here on the newest point is one of the restored cluster.
     world.snapshot().map(|_| at)
+}
+
+/// Compares the topics of the `restored` state with those that they replace, and returns what it saw.
+pub(super) fn check_offsets_are_skipped(world: &World, restored: &Reference) -> Result<Seen> {
+    let seen = persist(|| world.cluster.address().observe())?;
+    for (name, former) in &world.reference().topics {
+        // A link copies the lost records again.
+        let is_own = restored.topics.get(name).is_some_and(|it| !it.is_linked && !former.is_linked);
+        if let Some(seen) = seen.topics.get(name).filter(|_| is_own) {
+            former.check_offsets_are_skipped(name, seen)?;
+        }
+    }
+    Ok(seen)
 }

@@ -7,6 +7,7 @@ use rand::rngs::SmallRng;
 use super::clone::is_too_old;
 use super::produce::write_some;
 use super::protect::has_level;
+use super::restore::check_offsets_are_skipped;
 use super::table::{has_table, is_upsert, row_ids};
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::{Mismatch, Reference, TENANT, is_tenants};
@@ -58,13 +59,17 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
             if is_too_old(world, at) { Ok(false) } else { Err(error) }
         }
     })?;
+    world.set_suspended(false)?;
     if is_restored {
         let mut state = world.reference().clone();
         state.restore_tenant(&former, || world.next_number());
+        let seen = check_offsets_are_skipped(world, &state)?;
+        for (name, topic) in state.topics.iter_mut().filter(|(name, _)| is_tenants(name)) {
+            seen.topics.get(name).into_iter().for_each(|seen| topic.follow_skipping_groups(seen));
+        }
         *world.timeline.change() = state;
         world.transactions.retain(|_, producer| producer.tenant != TENANT);
     }
-    world.set_suspended(false)?;
     // The restore replaces one thing after the other, in an order that it does not promise.
     let ended = world.snapshot()?;
     world.timeline.forget(began..ended);

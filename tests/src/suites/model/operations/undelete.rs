@@ -68,7 +68,7 @@ fn undelete(world: &mut World, name: &str, (topic, time): (Topic, i64)) -> Resul
     if !create_from_store(world, &format!("topic undelete {name}"), name, Some(time))? {
         return Ok(Done::NotApplicable);
     }
-    let topic = topic.copy(world.next_number());
+    let topic = Topic { offsets: topic.offsets.clone(), ..topic.copy(world.next_number()) };
     let reference = world.timeline.change();
     reference.deleted.remove(name);
     reference.topics.insert(name.to_owned(), topic);
