@@ -121,9 +121,10 @@ pub(super) fn added_partitions(setting: Setting<'_>) -> Result<()> {
     let upsert = "table.mode=raw table.upsert=true";
     site.create("grown", 1, &format!("cleanup.policy=compact {upsert}"))?;
     site.create("late", 1, "cleanup.policy=compact")?;
+    write("grown", 0, "old")?;
+    write("late", 0, "old")?;
+    site.caught_up("grown")?;
     for topic in ["grown", "late"] {
-        write(topic, 0, "old")?;
-        site.caught_up("grown")?;
         site.run(&format!("topic alter {topic} --partitions 2"))?;
         write(topic, 1, "new")?;
     }
