@@ -11,7 +11,7 @@ use crate::suites::tenants::eventually;
 
 pub(super) fn copy(dir: &Path) -> Result<()> {
     let (shell, mut broker) = Shell::with_broker(dir)?;
-    shell.run("topic create payments copy -r 1")?;
+    shell.run("topic create payments copy -r 1 -c retention.ms=-1")?;
     let begin = |records| {
         let mut transaction = Transaction::begin(broker.bootstrap(), "payer")?;
         transaction.write("payments", records).map(|()| transaction)
