@@ -122,6 +122,8 @@ pub const DEFAULT_REPLICAS: i32 = 10;
 pub const TIERED_OLDER_TOPICS: i32 = 10;
 /// A user's SCRAM credentials are independent, unless one request set both.
 pub const INDEPENDENT_CREDENTIALS: i32 = 10;
+/// The metadata records whether the brokers require logins and apply ACLs.
+pub const ENFORCEMENT: i32 = 10;
 /// `topic forget` compacts records that a table has not read.
 pub const FORGET_PASSES_TABLES: i32 = 10;
 
@@ -157,6 +159,7 @@ fn of_other(command: &Command) -> i32 {
         Command::PutOperation(_) | Command::FencedCommand(_) => 5,
         Command::NoteDeletedEnds(_) => LAST_POSITIONS,
         Command::PutCertificate(_) => 7,
+        Command::SetEnforcement(_) => ENFORCEMENT,
         Command::InitCluster(_)
         | Command::RegisterBroker(_)
         | Command::CreateTopic(_)

@@ -25,6 +25,7 @@ mod command;
 pub mod controller;
 mod deletion_clock;
 mod directory_lock;
+mod enforcement;
 mod error;
 mod fatal;
 mod image;
@@ -50,6 +51,7 @@ pub use apply::schemas::SCHEMA_BYTES_MAX;
 pub use apply::tenant_links::TENANT_LINKS_MAX;
 pub use command::{Command, DecodeError};
 pub use deletion_clock::{ClockProblem, describe_clock_difference};
+pub use enforcement::{Coverage, Enforcement};
 pub use error::{LogErasureError, MetadataError, ProposeError, StaleMetadata};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::LINK_DELETED_PREFIX;
@@ -82,6 +84,7 @@ pub use metadata::{MemberStatus, Metadata, MetadataStats, Registration};
 pub use options::{ClusterOptions, MetadataOptions, RaftTimers};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use raft::{
-    QuorumRecovery, RestoredBy, RestoredMetadata, RestoredOffsets, directory_id, has_log,
+    AccessExceptions, QuorumRecovery, RestoredBy, RestoredMetadata, RestoredOffsets, directory_id,
+    has_log,
 };
 pub use snapshot::reserve::AvailableSpace;

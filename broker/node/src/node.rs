@@ -105,7 +105,7 @@ impl Node {
             serving.broker().admin_port.get_or_init(|| port);
         }
         let server = Server::start(Arc::clone(serving.broker()), acceptors, &process.supervisor);
-        Box::pin(serving.replicas.follow_original(&process, &joined)).await;
+        Box::pin(serving.replicas.follow_original(&process, &joined)).await?;
         process.readiness.set(true);
         Ok(Self { process, joined, serving, server, listeners, http })
     }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Image;
 use super::limits::Limits;
-use crate::Limit;
 use crate::image::tenant_counts::tenant_of_user;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{AlterScramCredentials, ScramCredentialRecord};
+use crate::{Limit, level};
 
 impl Image {
     pub(super) fn alter_scram_credentials(&mut self, command: &AlterScramCredentials) -> Outcome {
@@ -40,9 +40,10 @@ impl Image {
                 return Err(Refusal::LimitExceeded);
             }
         }
+        let changes = self.credential_changes(command);
         let credentials = &mut self.topology.credentials;
         credentials.offer_decoy_key(&command.decoy_key);
-        for record in &command.credentials {
+        for record in &changes {
             credentials.set(record);
         }
         let named = command.credentials.iter().map(|record| &*record.user);
@@ -53,6 +54,30 @@ impl Image {
         }
         self.topology_changed = true;
         Ok(Reply::Done)
+    }
+
+    /// Credentials that were set together have one password, and end together. Any other credential
+    /// survives a change of the user's second one, as in Kafka.
+    fn credential_changes(&self, command: &AlterScramCredentials) -> Vec<ScramCredentialRecord> {
+        let are_independent = level::allows(self.topology.level, level::INDEPENDENT_CREDENTIALS);
+        let set = command.credentials.iter().filter(|record| record.iterations > 0);
+        let with_new_password: BTreeSet<&str> = set.map(|record| &*record.user).collect();
+        let change = |record: &ScramCredentialRecord| {
+            if !record.is_implied || !are_independent {
+                return Some(record.clone());
+            }
+            let of_user = self.topology.credentials.of_user(&record.user)?;
+            if of_user.len() > 1 && of_user.values().all(|it| !it.is_independent) {
+                return Some(record.clone());
+            }
+            let kept = of_user.get(&record.mechanism)?.record(&record.user, record.mechanism);
+            with_new_password.contains(&*record.user).then_some(ScramCredentialRecord {
+                is_independent: true,
+                is_superseded: true,
+                ..kept
+            })
+        };
+        command.credentials.iter().filter_map(change).collect()
     }
 }
 
@@ -100,6 +125,37 @@ mod tests {
         alter(&mut image, vec![credential("a", 1, 0), credential("a", 2, 0)]).unwrap();
         alter(&mut image, vec![credential("a", 1, 0)]).unwrap();
         assert!(image.topology.credentials.is_empty());
+    }
+
+    /// Makes `requests`, in which `+N` sets the mechanism N and `-N` deletes it, each at its level.
+    /// Returns the mechanisms that are left, with a `'` after one that is superseded.
+    fn after(requests: &[(i32, &str)]) -> String {
+        let mut image = Image::default();
+        for (level, request) in requests {
+            image.topology.level = *level;
+            let change = |mechanism: i8| {
+                let is_set = request.contains(&format!("+{mechanism}"));
+                let is_implied = !request.contains(&mechanism.to_string());
+                ScramCredentialRecord { is_implied, ..credential("a", mechanism, is_set.into()) }
+            };
+            alter(&mut image, vec![change(1), change(2)]).unwrap();
+        }
+        let left = image.topology.credentials.records();
+        left.map(|it| format!("{}{}", it.mechanism, if it.is_superseded { "'" } else { "" }))
+            .collect()
+    }
+
+    #[test]
+    fn credentials_are_independent_unless_one_request_set_both() {
+        let (old, new) = (level::INDEPENDENT_CREDENTIALS - 1, level::INDEPENDENT_CREDENTIALS);
+        assert_eq!(after(&[(old, "+2"), (old, "+1")]), "1");
+        assert_eq!(after(&[(old, "+2"), (new, "+1")]), "12'");
+        assert_eq!(after(&[(new, "+2"), (new, "+1"), (new, "+2")]), "1'2");
+        assert_eq!(after(&[(new, "+2"), (new, "+1"), (new, "-2")]), "1");
+        assert_eq!(after(&[(new, "+2"), (new, "+1"), (new, "+1+2"), (new, "+2")]), "2");
+        assert_eq!(after(&[(old, "+1+2"), (new, "+1")]), "1");
+        assert_eq!(after(&[(old, "+1+2"), (new, "+1"), (new, "+2")]), "1'2");
+        assert_eq!(after(&[(new, "+1+2"), (new, "-1")]), "");
     }
 
     #[test]

@@ -222,6 +222,7 @@ impl Image {
             Command::SetConfigs(c) => self.set_configs(c),
             Command::AlterScramCredentials(c) => self.alter_scram_credentials(&c),
             Command::RotatePassword(c) => self.rotate_password(&c),
+            Command::SetEnforcement(c) => self.set_enforcement(&c),
             Command::PutCertificate(c) => self.put_certificate(&c),
             Command::RestoreGroup(c) => self.restore_group(index, c),
             Command::AbortTransaction(c) => self.abort_transaction(index, &c),

@@ -21,6 +21,8 @@ impl Image {
         }
         for (keys, current) in command.keys.iter().zip(of_user.values()) {
             let mut record: ScramCredentialRecord = current.record(&command.user, keys.mechanism);
+            // All of them have one password from now on.
+            record.is_independent = false;
             if keys.stored_key == current.stored_key {
                 // The same password again can only shorten the overlap.
                 record.former_until_ms = record.former_until_ms.min(command.until_ms);

@@ -66,6 +66,8 @@ commands! {
     AlterScramCredentials,
     /// Gives a user a new password, and keeps the former one for some time.
     RotatePassword,
+    /// Records whether the brokers require logins and apply ACLs.
+    SetEnforcement,
     /// Registers a client certificate for a user, or ends its registration.
     PutCertificate,
     /// Sets the offsets of a group that has no members.

@@ -20,7 +20,7 @@ use crate::resource_type;
 const EPOCHS_AHEAD: i32 = 25_000;
 
 /// Rules or credentials in one command.
-const ITEMS_PER_COMMAND: usize = 100;
+pub(super) const ITEMS_PER_COMMAND: usize = 100;
 
 /// The limits of a tenant that apply on a replica too. The others would keep the replica from
 /// following a tenant that is above a lowered limit.
@@ -62,12 +62,19 @@ pub fn follow(
     commands
 }
 
-/// The commands after which a tenant has the users, ACLs and quotas that it had in `former`.
-/// Removals come first, so that the tenant stays within its limits.
-pub fn restore_access(own: &Topology, former: &Topology, tenant: &str) -> Vec<Command> {
+/// The commands after which a tenant has the quotas that it had in `former` and, if it `takes_old`
+/// access, the users and ACLs too. Removals come first, so that the tenant stays within its limits.
+pub fn restore_access(
+    own: &Topology,
+    former: &Topology,
+    tenant: &str,
+    takes_old: bool,
+) -> Vec<Command> {
     let mut commands = Vec::new();
-    acls(own, former, &mut commands);
-    credentials(own, former, &mut commands);
+    if takes_old {
+        acls(own, former, &mut commands);
+        credentials(own, former, &mut commands);
+    }
     quotas(own, former, &mut commands);
     commands.retain_mut(|command| match command {
         Command::AddAcls(AddAcls { tenant: of, .. })
@@ -174,7 +181,7 @@ fn tenants(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
     }
 }
 
-fn acls(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
+pub(super) fn acls(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
     let tenants: BTreeSet<&StrBytes> = own.acls.keys().chain(original.acls.keys()).collect();
     for tenant in tenants {
         let rules = |of: &Topology| -> BTreeMap<_, AclRecord> {

@@ -2,6 +2,7 @@
 //! a new incarnation causes. `apply` carries them out, and the broker calls them before it
 //! proposes.
 
+mod access;
 mod balancer;
 #[cfg(test)]
 mod balancer_test;
@@ -23,6 +24,8 @@ mod schema_merge;
 mod traffic;
 mod voters;
 
+pub(crate) use access::tenant_of_principal;
+pub use access::{AccessDifferences, OwnedAcl, add_acls, returning_denials};
 pub use balancer::{BalancerOptions, Disk, LeaderCause, Load, Move, balance, will_rebalance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks, Disagreement};
 pub use following::{follow, restore_access};

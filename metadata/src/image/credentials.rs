@@ -24,6 +24,10 @@ pub struct ScramCredential {
     pub server_key: Bytes,
     /// The password before the last rotation, which has the same salt and iterations.
     pub former: Option<Box<FormerPassword>>,
+    /// Whether another request has set the user's other credential.
+    pub is_independent: bool,
+    /// Whether the other credential has a newer password, or had one before a rotation.
+    pub is_superseded: bool,
 }
 
 /// A password that was rotated.
@@ -57,6 +61,9 @@ impl ScramCredential {
             former_stored_key: former.map(|of| of.stored_key.clone()).unwrap_or_default(),
             former_server_key: former.map(|of| of.server_key.clone()).unwrap_or_default(),
             former_until_ms: former.map_or(0, |of| of.until_ms),
+            is_implied: false,
+            is_independent: self.is_independent,
+            is_superseded: self.is_superseded,
         }
     }
 }
@@ -144,6 +151,8 @@ impl Credentials {
                         until_ms: record.former_until_ms,
                     })
                 }),
+                is_independent: record.is_independent,
+                is_superseded: record.is_superseded,
             };
             changed.insert(record.mechanism, credential);
         }

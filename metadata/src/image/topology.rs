@@ -72,6 +72,8 @@ pub struct Topology {
     pub credentials: Credentials,
     /// Registered certificates. The pointer changes only when they do.
     pub certificates: Arc<Certificates>,
+    /// What the broker that made the last restore point enforces; `None` until that is recorded.
+    pub enforcement: Option<crate::Enforcement>,
     pub(crate) topics: ShardedMap<Uuid, Arc<Topic>>,
     pub(crate) names: ShardedMap<TopicKey, Uuid>,
     pub(crate) configs: BTreeMap<ResourceKey, Arc<BTreeMap<String, String>>>,
@@ -244,6 +246,7 @@ impl Default for Topology {
             acls: BTreeMap::new(),
             quotas: BTreeMap::new(),
             credentials: Credentials::default(),
+            enforcement: None,
             certificates: Arc::default(),
             topics: ShardedMap::new(),
             names: ShardedMap::new(),

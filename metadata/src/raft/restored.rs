@@ -3,6 +3,10 @@
 //! Numbers that must never be reused (I10) continue above any value that the original cluster can
 //! have reached after that point.
 
+mod access;
+#[cfg(test)]
+mod access_test;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 use std::path::Path;
@@ -12,6 +16,7 @@ use openraft::storage::RaftLogStorage as _;
 use openraft::{CommittedLeaderId, LeaderId};
 use strandline_protocol::{TopicPartition, Uuid};
 
+pub use self::access::AccessExceptions;
 use super::bootstrap::failed;
 use super::convert;
 use super::directory;

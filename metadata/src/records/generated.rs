@@ -3156,6 +3156,9 @@ pub struct ScramCredentialRecord {
     pub former_stored_key: Bytes,
     pub former_server_key: Bytes,
     pub former_until_ms: i64,
+    pub is_implied: bool,
+    pub is_independent: bool,
+    pub is_superseded: bool,
 }
 
 impl ScramCredentialRecord {
@@ -3174,6 +3177,9 @@ impl ScramCredentialRecord {
                     0 => s.former_stored_key = r.bytes(f, "former_stored_key")?,
                     1 => s.former_server_key = r.bytes(f, "former_server_key")?,
                     2 => s.former_until_ms = r.i64()?,
+                    3 => s.is_implied = r.bool()?,
+                    4 => s.is_independent = r.bool()?,
+                    5 => s.is_superseded = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -3192,10 +3198,13 @@ impl ScramCredentialRecord {
         w.bytes(f, &s.stored_key)?;
         w.bytes(f, &s.server_key)?;
         if f {
-            w.unsigned_varint(u32::from(!s.former_stored_key.is_empty()) + u32::from(!s.former_server_key.is_empty()) + u32::from(s.former_until_ms != 0));
+            w.unsigned_varint(u32::from(!s.former_stored_key.is_empty()) + u32::from(!s.former_server_key.is_empty()) + u32::from(s.former_until_ms != 0) + u32::from(s.is_implied) + u32::from(s.is_independent) + u32::from(s.is_superseded));
             if !s.former_stored_key.is_empty() { w.tagged_field(0, |w| { w.bytes(f, &s.former_stored_key)?; Ok(()) })?; }
             if !s.former_server_key.is_empty() { w.tagged_field(1, |w| { w.bytes(f, &s.former_server_key)?; Ok(()) })?; }
             if s.former_until_ms != 0 { w.tagged_field(2, |w| { w.i64(s.former_until_ms); Ok(()) })?; }
+            if s.is_implied { w.tagged_field(3, |w| { w.bool(s.is_implied); Ok(()) })?; }
+            if s.is_independent { w.tagged_field(4, |w| { w.bool(s.is_independent); Ok(()) })?; }
+            if s.is_superseded { w.tagged_field(5, |w| { w.bool(s.is_superseded); Ok(()) })?; }
         }
         Ok(())
     }
@@ -3214,6 +3223,9 @@ impl ScramCredentialRecord {
         s.former_stored_key = g.bytes();
         s.former_server_key = g.bytes();
         s.former_until_ms = g.i64();
+        s.is_implied = g.bool();
+        s.is_independent = g.bool();
+        s.is_superseded = g.bool();
         let _ = (g, v);
         s
     }
@@ -3242,6 +3254,68 @@ impl Message for AlterScramCredentials {
 impl AlterScramCredentials {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 36;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SetEnforcement {
+    pub logins: i8,
+    pub acls: i8,
+}
+
+impl SetEnforcement {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.logins = r.i8()?;
+        s.acls = r.i8()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i8(s.logins);
+        w.i8(s.acls);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SetEnforcement {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.logins = g.i8();
+        s.acls = g.i8();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for SetEnforcement {
+    const NAME: &'static str = "SetEnforcement";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl SetEnforcement {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 37;
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -6996,6 +7070,7 @@ pub struct SnapshotCluster {
     pub features: Vec<SnapshotFeature>,
     pub shards: Vec<SnapshotShard>,
     pub tier_store_id: Uuid,
+    pub enforcement: SetEnforcement,
 }
 
 impl Default for SnapshotCluster {
@@ -7006,6 +7081,7 @@ impl Default for SnapshotCluster {
             features: Default::default(),
             shards: Default::default(),
             tier_store_id: Default::default(),
+            enforcement: Default::default(),
         }
     }
 }
@@ -7022,6 +7098,7 @@ impl SnapshotCluster {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.tier_store_id = r.uuid()?,
+                    1 => s.enforcement = SetEnforcement::read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -7038,8 +7115,9 @@ impl SnapshotCluster {
         w.array(f, &s.features, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.array(f, &s.shards, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.tier_store_id.is_zero()));
+            w.unsigned_varint(u32::from(!s.tier_store_id.is_zero()) + u32::from(s.enforcement != SetEnforcement::default()));
             if !s.tier_store_id.is_zero() { w.tagged_field(0, |w| { w.uuid(s.tier_store_id); Ok(()) })?; }
+            if s.enforcement != SetEnforcement::default() { w.tagged_field(1, |w| { s.enforcement.write(w, v)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -7054,6 +7132,7 @@ impl SnapshotCluster {
         s.features = (0..g.count()).map(|_| SnapshotFeature::sample(g, v)).collect();
         s.shards = (0..g.count()).map(|_| SnapshotShard::sample(g, v)).collect();
         s.tier_store_id = g.uuid();
+        s.enforcement = SetEnforcement::sample(g, v);
         let _ = (g, v);
         s
     }

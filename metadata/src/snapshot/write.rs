@@ -238,6 +238,7 @@ fn cluster(topology: &Topology) -> SnapshotCluster {
         topology_index: signed(topology.index),
         controller_id: NO_BROKER,
         tier_store_id: topology.tier_store_id,
+        enforcement: topology.enforcement.map(crate::Enforcement::record).unwrap_or_default(),
         features: features
             .map(|(name, level)| SnapshotFeature { name: name.clone(), level: *level })
             .collect(),

@@ -140,6 +140,8 @@ restore:
   id: ""
   # A date in UTC; the newest state if empty.
   at: ""
+  # Also take the logins, ACLs and suspensions of that date, if an intruder has changed them.
+  oldAccess: false
   allowIncomplete: false
 
 hooks:

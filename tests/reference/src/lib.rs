@@ -5,6 +5,7 @@
 
 #![allow(missing_docs, reason = "a part of the tests")]
 
+mod access;
 mod log;
 mod mismatch;
 mod record;
@@ -15,6 +16,7 @@ mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use self::access::denial_of;
 pub use self::log::{Log, Outcome};
 pub use self::mismatch::Mismatch;
 pub use self::record::Record;

@@ -62,18 +62,20 @@ impl Reference {
         }
     }
 
-    /// Gives the tenant what it had in the `former` state, but for its terms.
+    /// Gives the tenant what it had in the `former` state, but for its terms, users and ACLs. A topic
+    /// that returns gets back its denial.
     pub fn restore_tenant(&mut self, former: &Self, mut next_history: impl FnMut() -> u64) {
-        let terms = self.terms;
+        let present = self.clone();
         self.erase(Erased::Tenant);
-        self.terms = terms;
+        self.terms = present.terms;
+        self.take_tenants_access(&present);
         for (name, topic) in former.topics.iter().filter(|(name, _)| is_tenants(name)) {
             let topic = Topic { offsets: topic.offsets.clone(), ..topic.copy(next_history()) };
             self.topics.insert(name.clone(), topic);
+            let denial = former.acls.get(&super::denial_of(name));
+            self.acls.extend(denial.filter(|_| !present.topics.contains_key(name)).cloned());
         }
         self.subjects
             .extend(former.subjects.clone().into_iter().filter(|(name, _)| is_tenants(name)));
-        self.users.extend(former.users.iter().filter(|user| is_tenants(user)).cloned());
-        self.acls.extend(former.acls.iter().filter(|(user, _)| is_tenants(user)).cloned());
     }
 }

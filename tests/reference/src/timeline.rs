@@ -19,6 +19,7 @@ pub struct Timeline {
     /// No change that is still to be recorded has begun before this time.
     quiet_until: i64,
     has_lost_points: bool,
+    has_erased_tenant: bool,
     /// The times at which the cluster had states that are not recorded.
     unknown: Vec<Range<i64>>,
 }
@@ -27,6 +28,11 @@ pub struct Timeline {
 #[derive(Debug)]
 pub struct Window<'a> {
     states: &'a [(i64, Reference)],
+    /// The states that the newest point may have.
+    newest: &'a [(i64, Reference)],
+    has_erased_tenant: bool,
+    /// Whether the restore takes the users, ACLs and suspension of its own point.
+    pub takes_old_access: bool,
     /// Whether the product has claimed that even the records after the point are in the store.
     pub has_all_records: bool,
 }
@@ -44,6 +50,7 @@ impl Timeline {
             points: Vec::new(),
             quiet_until: 0,
             has_lost_points: false,
+            has_erased_tenant: false,
             unknown: Vec::new(),
         }
     }
@@ -78,6 +85,7 @@ impl Timeline {
 
     /// An erasure changes the past too.
     pub fn erase(&mut self, erased: Erased) {
+        self.has_erased_tenant |= matches!(erased, Erased::Tenant);
         self.states.iter_mut().for_each(|(_, state)| state.erase(erased));
     }
 
@@ -91,6 +99,11 @@ impl Timeline {
     /// The topics of all states.
     pub fn all_topics(&self) -> impl Iterator<Item = (&String, &Topic)> {
         self.states.iter().flat_map(|(_, state)| &state.topics)
+    }
+
+    /// Whether any state has had this ACL.
+    pub fn has_had_acl(&self, acl: &(String, String)) -> bool {
+        self.states.iter().any(|(_, state)| state.acls.contains(acl))
     }
 
     /// Notes that a restore to these times may return states that are not recorded.
@@ -118,7 +131,13 @@ impl Timeline {
         let at = at.unwrap_or(i64::MAX);
         let first = self.points.iter().rfind(|(time, _)| *time <= at).map_or(0, |point| point.1);
         let end = self.states.partition_point(|(since, _)| *since <= at);
-        Window { states: &self.states[first..end], has_all_records: false }
+        Window {
+            states: &self.states[first..end],
+            newest: &self.states[self.points.last().map_or(0, |point| point.1)..],
+            has_erased_tenant: self.has_erased_tenant,
+            takes_old_access: false,
+            has_all_records: false,
+        }
     }
 }
 
@@ -127,8 +146,8 @@ impl Window<'_> {
     /// follow the `source`, whose time does not go back.
     pub fn identify(&self, seen: &Seen, source: Option<&Topic>) -> Result<Reference, Mismatch> {
         let (mut matching, mut closest) = (Vec::new(), None);
-        for index in 0..self.states.len() {
-            let state = self.restored(index, seen, source);
+        let states = (0..self.states.len()).map(|index| self.restored(index, seen, source));
+        for state in states.flat_map(|state| self.with_access(state, seen)) {
             let has_metadata = state.compare_metadata(seen, Path::SomeBrokers).is_ok();
             let Err(mismatch) = state.compare(seen, Path::SomeBrokers) else {
                 matching.push(state);
@@ -149,6 +168,19 @@ impl Window<'_> {
             matching.iter().all(|other| history(other) == Some(topic.history))
         });
         Ok(state)
+    }
+
+    /// `state` with each set of users, ACLs and suspension that the restore may have given it.
+    fn with_access(&self, state: Reference, seen: &Seen) -> Vec<Reference> {
+        if self.takes_old_access {
+            return vec![state];
+        }
+        let mut newest: Vec<_> = self.newest.iter().map(|(_, state)| state).collect();
+        newest.dedup_by_key(|it| (&it.users, &it.acls, it.terms, Vec::from_iter(it.topics.keys())));
+        newest
+            .iter()
+            .flat_map(|it| state.with_access_of(it, seen, self.has_erased_tenant))
+            .collect()
     }
 
     /// What a restore makes of one state, given where the restored logs end.

@@ -21,6 +21,9 @@ pub enum RestoreError {
     /// There is no point that could be restored.
     #[error("{0}")]
     NoPoint(String),
+    /// A read-only replica lacks the logins or ACLs of its cluster.
+    #[error("{0}")]
+    Unsecured(String),
     /// The data directory already contains data.
     #[error(
         "`{}` already contains data: delete it if it is no longer needed, or choose another \

@@ -42,6 +42,7 @@ pub use restore::admission::Admission;
 pub use restore::cluster_restore::{
     PlannedRestore, Progress, Restore, Restored, RestoredTopic, SUPERSEDED, UNFINISHED,
 };
+pub use restore::copy_guard::CopyGuard;
 pub use restore::read_only::{
     FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory,
 };

@@ -26,6 +26,9 @@ const NEW_PASSWORDS_MAX: usize = 32;
 /// The longest sleep before an overlap ends, so that a corrected clock is noticed.
 const OVERLAP_CHECK_MAX: Duration = Duration::from_secs(10);
 
+/// Takes the place of a mechanism's number in the keys of a login that has sent the password itself.
+const NEWEST: i8 = 0;
+
 /// The users of the cluster.
 #[derive(Debug, Clone)]
 pub struct Users {
@@ -42,7 +45,7 @@ pub struct Users {
 /// One password of a user, for one hash function.
 pub(super) struct Password {
     pub(super) credential: ScramCredential,
-    /// Identifies the password for all hash functions; see [`Users::password_keys`].
+    /// Identifies this credential; see [`Users::has_password_keys`].
     pub(super) keys: Vec<u8>,
 }
 
@@ -111,9 +114,16 @@ impl Users {
         password: Secret,
     ) -> Result<bool, HashingError> {
         self.metadata.catch_up().await?;
-        let hash = self.hash_of(user);
-        let stored = self.passwords(user, hash).0.credential;
-        let compare = move || stored.is_same(&stored.for_password(hash, password.reveal()));
+        let of_user = self.metadata.topology().credentials.of_user(user).cloned();
+        // A credential that was set by itself may still have an older password.
+        let older = of_user.iter().flat_map(|of| of.iter()).filter(|(_, of)| of.is_superseded);
+        let hashes = older.filter_map(|(code, _)| ScramHash::from_code(*code));
+        let hashes = hashes.chain([self.hash_of(user)]);
+        let all: Vec<_> =
+            hashes.map(|hash| (hash, self.passwords(user, hash).0.credential)).collect();
+        let compare = move || {
+            all.iter().all(|(hash, of)| of.is_same(&of.for_password(*hash, password.reveal())))
+        };
         self.hash_new_password(tenant, compare).await
     }
 
@@ -141,9 +151,7 @@ impl Users {
     /// exist, or has none for this hash function: something that looks like it and no password has.
     pub(super) fn passwords(&self, user: &str, hash: ScramHash) -> (Password, Option<Password>) {
         let topology = self.metadata.topology();
-        let of_user = topology.credentials.of_user(user);
-        if let Some(of_user) = of_user
-            && let Some(found) = of_user.get(&hash.code())
+        if let Some(found) = topology.credentials.of_user(user).and_then(|of| of.get(&hash.code()))
         {
             let former = found.former.as_ref().filter(|of| of.until_ms > self.clock.unix_millis());
             let former = former.map(|former| Password {
@@ -152,9 +160,10 @@ impl Users {
                     server_key: former.server_key.to_vec(),
                     ..to_scram(found)
                 },
-                keys: former_keys(of_user),
+                keys: keys(hash.code(), &former.stored_key),
             });
-            return (Password { credential: to_scram(found), keys: keys(of_user) }, former);
+            let keys = keys(hash.code(), &found.stored_key);
+            return (Password { credential: to_scram(found), keys }, former);
         }
         // As much work as for others.
         let any = topology.credentials.iter().flat_map(|(_, of_user)| of_user.values()).next();
@@ -164,9 +173,9 @@ impl Users {
         (Password { credential, keys: Vec::new() }, None)
     }
 
-    /// The [keys](Self::password_keys) of this password, if its user exists and has it. Takes as long
-    /// if there is no such user. A password that `is_configured` in the settings is right in any
-    /// case, but waits like all others.
+    /// The [keys](Self::password_keys) of this password, if it is the newest one of its user. Takes
+    /// as long if there is no such user. A password that `is_configured` in the settings is right in
+    /// any case, but waits like all others.
     pub(super) async fn verify_password(
         &self,
         tenant: &Tenant,
@@ -186,17 +195,21 @@ impl Users {
             // The password may have ended while the attempt was waiting.
             let (current, former) = self.passwords(user, hash);
             let mut valid = std::iter::once(current).chain(former);
-            valid.find(|password| password.credential.is_same(hashed)).map(|password| password.keys)
+            let found = valid.find(|password| password.credential.is_same(hashed))?;
+            Some(keys(NEWEST, &found.credential.stored_key))
         };
         self.checks.check(&attempt, accept).await
     }
 
-    /// A value that identifies the current password of `user`; empty if there is none.
+    /// A value that identifies the newest password of `user`; empty if there is none.
     pub fn password_keys(&self, user: &str) -> Vec<u8> {
-        self.metadata.topology().credentials.of_user(user).map(|of| keys(of)).unwrap_or_default()
+        let topology = self.metadata.topology();
+        let found = topology.credentials.of_user(user).and_then(|of| newest(of));
+        found.map(|(_, of)| keys(NEWEST, &of.stored_key)).unwrap_or_default()
     }
 
-    /// Whether a login at which the password had these keys is still valid.
+    /// Whether a login at which the password had these keys is still valid. One with SCRAM depends
+    /// only on the credential of its mechanism.
     pub fn has_password_keys(&self, user: &str, keys: &[u8]) -> bool {
         self.validity(user, keys) != Validity::Revoked
     }
@@ -204,11 +217,17 @@ impl Users {
     fn validity(&self, user: &str, proved: &[u8]) -> Validity {
         let topology = self.metadata.topology();
         let of_user = topology.credentials.of_user(user);
-        if of_user.map(|of| keys(of)).unwrap_or_default() == proved {
+        let Some((code, key)) = proved.split_first() else {
+            return if of_user.is_none() { Validity::Current } else { Validity::Revoked };
+        };
+        let credential = of_user.and_then(|of| match code.cast_signed() {
+            NEWEST => newest(of).map(|(_, credential)| credential),
+            code => of.get(&code),
+        });
+        if credential.is_some_and(|of| of.stored_key == key) {
             return Validity::Current;
         }
-        let of_user = of_user.filter(|of| former_keys(of) == proved);
-        let former = of_user.and_then(|of| of.values().find_map(|of| of.former.as_ref()));
+        let former = credential.and_then(|of| of.former.as_ref()).filter(|of| of.stored_key == key);
         let left = former.map_or(0, |of| of.until_ms.saturating_sub(self.clock.unix_millis()));
         match u64::try_from(left) {
             Ok(left @ 1..) => Validity::For(Duration::from_millis(left)),
@@ -235,26 +254,24 @@ impl Users {
         }
     }
 
-    /// A hash function for which `user` has a credential, or else any other user.
+    /// The hash function of the newest credential of `user`, or else of any other user.
     fn hash_of(&self, user: &str) -> ScramHash {
         let topology = self.metadata.topology();
         let of_user = topology.credentials.of_user(user);
         let of_any = || topology.credentials.iter().next().map(|(_, of_user)| of_user);
-        let codes = of_user.or_else(of_any).and_then(|of_user| of_user.keys().next());
-        codes.and_then(|code| ScramHash::from_code(*code)).unwrap_or(ScramHash::Sha256)
+        let found = of_user.or_else(of_any).and_then(|of_user| newest(of_user));
+        found.and_then(|(code, _)| ScramHash::from_code(*code)).unwrap_or(ScramHash::Sha256)
     }
 }
 
 type OfUser = BTreeMap<i8, strandline_metadata::ScramCredential>;
 
-fn keys(of_user: &OfUser) -> Vec<u8> {
-    of_user.values().flat_map(|of| of.stored_key.iter().copied()).collect()
+fn newest(of_user: &OfUser) -> Option<(&i8, &strandline_metadata::ScramCredential)> {
+    of_user.iter().min_by_key(|(_, credential)| credential.is_superseded)
 }
 
-/// What [`keys`] was before the last rotation.
-fn former_keys(of_user: &OfUser) -> Vec<u8> {
-    let former = of_user.values().filter_map(|of| of.former.as_ref());
-    former.flat_map(|of| of.stored_key.iter().copied()).collect()
+fn keys(mechanism: i8, stored_key: &[u8]) -> Vec<u8> {
+    [&[mechanism.cast_unsigned()], stored_key].concat()
 }
 
 pub(super) fn to_scram(stored: &strandline_metadata::ScramCredential) -> ScramCredential {
@@ -288,8 +305,8 @@ pub fn removal(user: StrBytes, mechanism: i8) -> ScramCredentialRecord {
     ScramCredentialRecord { user, mechanism, ..ScramCredentialRecord::default() }
 }
 
-/// The command that sets passwords and removes users. A user has one password: whatever proves a former one goes, also for
-/// mechanisms that the change does not name.
+/// The command that sets passwords and removes users. It implies the removal of the mechanisms that
+/// the change does not name, which the metadata carries out if they were set together with a named one.
 pub fn alteration(mut credentials: Vec<ScramCredentialRecord>) -> AlterScramCredentials {
     let named: BTreeSet<_> =
         credentials.iter().map(|record| (record.user.clone(), record.mechanism)).collect();
@@ -297,7 +314,9 @@ pub fn alteration(mut credentials: Vec<ScramCredentialRecord>) -> AlterScramCred
     for user in users {
         let others = ScramHash::ALL.into_iter().map(|hash| (user.clone(), hash.code()));
         let others = others.filter(|other| !named.contains(other));
-        credentials.extend(others.map(|(user, mechanism)| removal(user, mechanism)));
+        let implied =
+            |(user, code)| ScramCredentialRecord { is_implied: true, ..removal(user, code) };
+        credentials.extend(others.map(implied));
     }
     let decoy_key = random_bytes::<32>().to_vec().into();
     AlterScramCredentials { decoy_key, credentials }
@@ -307,9 +326,8 @@ pub fn alteration(mut credentials: Vec<ScramCredentialRecord>) -> AlterScramCred
 mod tests {
     use super::*;
 
-    /// Whatever proved a former password proves nothing any more.
     #[test]
-    fn a_user_has_one_password() {
+    fn a_change_implies_the_removal_of_the_other_mechanism() {
         let set = |user: &str, hash| {
             credential_record(user, hash, ScramCredential::generate(hash, "new", 4_096))
         };
@@ -319,12 +337,12 @@ mod tests {
         let command = alteration(changes);
         let removed = |user: &str| {
             let of_user = command.credentials.iter().filter(|record| *record.user == *user);
-            let removed = of_user.filter(|record| record.iterations == 0);
+            let removed = of_user.filter(|record| record.is_implied);
             removed.map(|record| record.mechanism).collect::<BTreeSet<_>>()
         };
         let codes = |hashes: &[ScramHash]| hashes.iter().map(|hash| hash.code()).collect();
         assert_eq!(removed("alice"), codes(&[]));
         assert_eq!(removed("bob"), codes(&[ScramHash::Sha256]));
-        assert_eq!(removed("carol"), codes(&ScramHash::ALL));
+        assert_eq!(removed("carol"), codes(&[ScramHash::Sha512]));
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_backup::{UNFINISHED, check_directory};
+use strandline_backup::{CopyGuard, UNFINISHED, check_directory};
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_resources::{MemoryBudget, PoolName};
@@ -126,5 +126,6 @@ pub(crate) fn prepare_directory(settings: &Settings) -> Result<(), StartError> {
     let probe = dir.join(".writable");
     std::fs::write(&probe, b"").map_err(failed)?;
     std::fs::remove_file(&probe).map_err(failed)?;
-    check_directory(dir, settings.get(&TIER_READ_ONLY)).map_err(StartError::Role)
+    check_directory(dir, settings.get(&TIER_READ_ONLY)).map_err(StartError::Role)?;
+    CopyGuard::new(settings).check_first_start(dir).map_err(StartError::Security)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strandline_backup::{FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
+use strandline_backup::{CopyGuard, FollowedManifests, ReadOnlyOptions, ReadOnlyReplica};
 use strandline_broker::server::BoundListener;
 use strandline_carrier::Carriers;
 use strandline_health::{PeerHealth, ReplicaHealth, ReplicationStoreHealth};
@@ -150,9 +150,17 @@ impl Replicas {
     }
 
     /// On a read-only replica, returns when it has caught up with the store.
-    pub(crate) async fn follow_original(&self, process: &Process, joined: &Joined) {
-        let Some((manifests, tier)) = self.followed.clone().zip(self.tier.clone()) else { return };
+    pub(crate) async fn follow_original(
+        &self,
+        process: &Process,
+        joined: &Joined,
+    ) -> Result<(), StartError> {
+        let Some((manifests, tier)) = self.followed.clone().zip(self.tier.clone()) else {
+            return Ok(());
+        };
         let options = ReadOnlyOptions {
+            data_dir: process.settings.data_dir(),
+            guard: CopyGuard::new(&process.settings),
             tail_interval: process.settings.get(&TIER_TAIL_INTERVAL),
             metadata: joined.metadata.clone(),
             journal: Arc::clone(&joined.journal),
@@ -161,7 +169,7 @@ impl Replicas {
             manifests,
             clock: Arc::clone(&process.clock),
         };
-        ReadOnlyReplica::start(options, &process.supervisor).await;
+        ReadOnlyReplica::start(options, &process.supervisor).await.map_err(StartError::Security)
     }
 }
 

@@ -1,7 +1,7 @@
 //! AlterUserScramCredentials (key 51): sets and removes passwords. The client sends them salted and
 //! hashed, never in clear text.
 //!
-//! Unlike in Kafka a user has one password for all mechanisms: a change of one credential removes the others.
+//! Unlike in Kafka, one request can set both mechanisms. A later change of one of them then removes the other.
 //! A tenant changes its own users, by their names there.
 
 use std::collections::{HashMap, HashSet};

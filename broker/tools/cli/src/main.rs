@@ -54,6 +54,7 @@ mod repair;
 mod replay;
 mod replication_bucket;
 mod restore;
+mod restore_access;
 mod routes;
 mod schema;
 mod security;

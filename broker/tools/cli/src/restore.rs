@@ -32,6 +32,7 @@ use super::directory_owner::give_to_owner;
 use super::operation::describe;
 use super::output::{confirm, failure, note, table, would};
 use super::progress::ProgressLine;
+use super::restore_access;
 use super::server::settings;
 
 /// A running cluster refreshes its claim on the store once a minute.
@@ -77,15 +78,13 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
         strandline_backup::table_warnings(Arc::clone(&opened), arguments.at, clock.unix_millis());
     // If the point cannot be read, the restore says so.
     Box::pin(tables).await.into_iter().flatten().for_each(note);
-    let mut restore = Restore {
-        at_ms: arguments.at,
-        is_copy: arguments.copy_of.is_some(),
-        ..new(&settings, Arc::clone(&opened), &clock)
-    };
+    let mut restore = new(&settings, Arc::clone(&opened), &clock);
+    (restore.at_ms, restore.takes_old_access) = (arguments.at, arguments.old_access);
+    restore.is_copy = arguments.copy_of.is_some();
     if arguments.dry_run {
         return dry_run(&arguments, &settings, restore, &own).await.map(|()| ExitCode::SUCCESS);
     }
-    if !arguments.yes && !confirm("Restore it?") {
+    if !arguments.yes && !is_confirmed(&restore, &settings).await {
         note("nothing was changed; add --yes to skip the confirmation");
         return Ok(ExitCode::FAILURE);
     }
@@ -95,7 +94,8 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
             (own.parse().map_err(explained)?, settings.get(&TIER_CREATE_BUCKET));
         restore.store = open_new(&location, create, clock).await.map_err(explained)?;
         copy(&restore, opened).await?;
-        let at = arguments.at.map(|at| format!(" --at {at}")).unwrap_or_default();
+        let flag = if arguments.old_access { " --old-access" } else { "" };
+        let at = arguments.at.map(|at| format!(" --at {at}{flag}")).unwrap_or_default();
         note(format!(
             "The objects are copied. Once the new cluster is running, `strandline tier verify` \
              shows whether any were missing in the original. If the next step is interrupted, \
@@ -107,6 +107,14 @@ async fn restore(arguments: Arguments) -> Result<ExitCode> {
         note(format!("Start the broker with tier.url={own}: most records are in that store."));
     }
     Ok(code)
+}
+
+async fn is_confirmed(restore: &Restore, settings: &Settings) -> bool {
+    // If there is no plan, the restore says why.
+    if let Ok(planned) = Box::pin(restore.plan()).await {
+        restore_access::report(&planned.access, settings);
+    }
+    confirm("Restore it?")
 }
 
 async fn warn_if_alive(store: &dyn ObjectStore, now_ms: i64) {
@@ -133,6 +141,7 @@ pub(super) fn new(
         store,
         at_ms: None,
         is_copy: false,
+        takes_old_access: false,
         data_dir: settings.data_dir(),
         broker_id: broker_id(settings),
         journal: journal(settings),
@@ -158,6 +167,7 @@ pub(super) async fn finish(
     }
     give_to_owner(&settings.data_dir())?;
     let printed = report(output, &restored, is_former);
+    restore_access::report(&restored.access, &settings);
     let factor = restored.topics.values().map(|topic| topic.replication_factor).max().unwrap_or(1);
     if factor > 1 {
         note(match has_peers {
@@ -201,7 +211,7 @@ async fn dry_run(
     own: &str,
 ) -> Result<()> {
     check_join(settings, restore.store.as_ref(), arguments.copy_of.is_some()).await?;
-    let PlannedRestore { created_ms, damaged } = Box::pin(restore.plan()).await?;
+    let PlannedRestore { created_ms, damaged, access } = Box::pin(restore.plan()).await?;
     if arguments.copy_of.is_some() {
         own.parse::<StoreLocation>().map_err(explained)?;
         // A store that does not exist yet would be created.
@@ -209,6 +219,7 @@ async fn dry_run(
         Box::pin(restore.check_copy_to(destination)).await?;
     }
     damaged.iter().for_each(|damaged| note(format!("Left out: {damaged}")));
+    restore_access::report(&access, settings);
     let action = match (created_ms.map(point_date), arguments.at) {
         (None, _) => {
             "restore the records in segments, because there is no restore point".to_owned()
@@ -351,7 +362,6 @@ fn report(output: DataFormat, restored: &Restored, is_former: bool) -> Result<()
         return Ok(());
     };
     report_log_starts(restored);
-    report_access(restored);
     report_retention(restored.former_retention.as_deref());
     note(format!(
         "Cluster {} was restored to its state at {}{}.",
@@ -378,22 +388,6 @@ fn report_skipped(restored: &Restored) {
         "SKIPPED offsets stay empty, because the former cluster may have used them, and readers \
          would otherwise miss new records. {basis}"
     ));
-}
-
-fn report_access(restored: &Restored) {
-    note("Passwords, ACLs and suspensions of tenants are those of the restore point.");
-    for tenant in &restored.access.resumed_tenants {
-        note(format!(
-            "warning: tenant {tenant} is no longer suspended. Before clients can connect, run: \
-             strandline tenant suspend {tenant}"
-        ));
-    }
-    for (user, id) in &restored.access.ended_certificates {
-        note(format!(
-            "The registration of certificate {id} for {user} has ended. To keep it, apply it with \
-             `reinstate: true`."
-        ));
-    }
 }
 
 fn report_log_starts(restored: &Restored) {

@@ -81,6 +81,9 @@ spec:
             {{- with .Values.restore.at }}
             - {{ printf "--restore-at=%s" . | quote }}
             {{- end }}
+            {{- if .Values.restore.oldAccess }}
+            - --restore-old-access
+            {{- end }}
             {{- if .Values.restore.allowIncomplete }}
             - --restore-incomplete
             {{- end }}

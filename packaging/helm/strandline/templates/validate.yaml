@@ -24,6 +24,8 @@
 {{- fail "set tls.existingSecret or tls.issuerRef.name, not both" -}}
 {{- else if and (not .Values.restore.id) (or .Values.restore.at .Values.restore.allowIncomplete) -}}
 {{- fail "restore.id is required for a restore: choose any name that you have not used before" -}}
+{{- else if and .Values.restore.oldAccess (not .Values.restore.at) -}}
+{{- fail "restore.oldAccess needs restore.at" -}}
 {{- else if eq (include "strandline.httpPort" .) (include "strandline.registryPort" .) -}}
 {{- fail "http.enabled needs another port than the schema registry: set config.http.listener" -}}
 {{- else if eq $external.type "none" -}}

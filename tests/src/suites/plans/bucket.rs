@@ -169,6 +169,8 @@ fn restored(site: &mut Site, before: i64) -> Result<()> {
     wait_for(site, ids.first().context("the erasure does not continue")?, "completed")?;
 
     restore(site, after)?;
+    ensure!(site.kafka(ACME).is_err(), "the tenant that has returned is not suspended");
+    site.admin(OPERATOR, "tenant resume acme")?.output()?;
     ensure!(site.kafka(ACME)?.values("t", 0)? == ["of the next customer"]);
     ensure!(site.kafka(BETA)?.values("t", 0)? == ["first"]);
     Ok(())
@@ -221,7 +223,7 @@ fn start_replica(site: &Site, url: &str) -> Result<(Process, Session)> {
         "\"data.dir\" = {:?}\nlisteners = \"PLAINTEXT://{address}\"\n\
          \"admin.listener\" = \"127.0.0.1:{}\"\n\"journal.prealloc\" = \"16MiB\"\n\
          \"journal.file.size\" = \"4MiB\"\n\"metadata.reserve\" = \"16MiB\"\nmemory = \"128MiB\"\n\
-         \"tier.tail.interval\" = \"2000\"\n",
+         \"tier.tail.interval\" = \"2000\"\n\"allow.unsecured.copy\" = true\n",
         site.dir.join("replica").display().to_string(),
         free_port()?,
     );

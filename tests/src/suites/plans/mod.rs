@@ -2,6 +2,7 @@
 //!
 //! `STRANDLINE_TEST_PARTS=NAME,NAME tests/run plans` runs only these of its [`PARTS`].
 
+mod access;
 mod apply;
 pub(super) mod bucket;
 mod commands;
@@ -41,6 +42,7 @@ const PARTS: &[Part] = &[
     ("erasure", erasure::run),
     ("deletions", deletions::run),
     ("undo", undo::run),
+    ("access", access::run),
     ("commands", commands::run),
     ("self_service", self_service::run),
     ("limits", limits::run),

@@ -239,7 +239,8 @@ fn restore(site: &mut Site) -> Result<()> {
     site.admin(OPERATOR, "tenant suspend acme")?.output()?;
     let undo_at_ms = interrupted_restore(site, at_ms)?;
     for (at_ms, expected) in [(at_ms, &good), (undo_at_ms, &bad)] {
-        site.admin(OPERATOR, &format!("tenant restore acme --at {at_ms}"))?.output()?;
+        site.admin(OPERATOR, &format!("tenant restore acme --at {at_ms} --old-access"))?
+            .output()?;
         site.admin(OPERATOR, "tenant resume acme")?.output()?;
         let found = state(site, ADMIN)?;
         ensure!(found == *expected, "expected {expected}, found {found}");
@@ -255,7 +256,7 @@ fn restore(site: &mut Site) -> Result<()> {
 
 /// Kills the broker once the restore has begun to change the tenant. Returns the time for the undo.
 fn interrupted_restore(site: &mut Site, at_ms: i64) -> Result<i64> {
-    let started = start_restore(site, &json!({ "at_ms": at_ms }))?;
+    let started = start_restore(site, &json!({ "at_ms": at_ms, "old_access": true }))?;
     let path = format!("/v1/operations/{}", started["id"].as_str().context("no id")?);
     let deadline = std::time::Instant::now() + TIMEOUT;
     let undo_at_ms = loop {

@@ -205,7 +205,7 @@ fn restores(site: &mut Site) -> Result<()> {
     let of_later_user = site.registered("back/new")?;
     let of_next_tenant = site.registered("reused/admin")?;
 
-    for words in ["suspend back", &format!("restore back --at {at}"), "resume back"] {
+    for words in ["suspend back", &format!("restore back --at {at} --old-access"), "resume back"] {
         site.command(&format!("tenant {words}"))?.output()?;
     }
     site.check_user(&later, "back/admin")?;
@@ -217,7 +217,7 @@ fn restores(site: &mut Site) -> Result<()> {
     site.broker.stop()?;
     std::fs::remove_dir_all(site.broker.data())?;
     let restore = format!(
-        "cluster restore --yes --at {at} --set data.dir=data --from store --set journal.prealloc=64MiB"
+        "cluster restore --yes --at {at} --old-access --set data.dir=data --from store --set journal.prealloc=64MiB"
     );
     let restored = Broker::command_line()?.dir(&site.dir).args(restore.split(' ')).finish()?;
     let report = restored.all();

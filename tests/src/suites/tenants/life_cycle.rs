@@ -136,7 +136,7 @@ fn suspended_and_restored(Story { site, acme, beta, .. }: &mut Story) -> Result<
         Ok(())
     })?;
     beta.write(&site.bootstrap(), 10)?;
-    let body = json!({ "at_ms": at_ms });
+    let body = json!({ "at_ms": at_ms, "old_access": true });
     let ended = operator.ended(&operator.expect(202, "POST /v1/tenants/acme/restore", &body)?)?;
     ensure!(ended["state"] == "succeeded", "{ended}");
     operator.expect(204, "POST /v1/tenants/acme/resume", &Value::Null)?;

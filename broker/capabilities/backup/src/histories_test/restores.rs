@@ -79,6 +79,7 @@ impl World {
             data_dir: "/".into(),
             broker_id: 1,
             journal: JournalOptions::new("/journal"),
+            takes_old_access: false,
             retention: Retention::of(&site.settings),
             clock: Arc::clone(&site.clock),
         };
@@ -129,8 +130,7 @@ impl World {
             log.set_log_start_offset(restored.offsets.start, index).unwrap();
             write_markers(point, &log)?;
             let delivered = consume(&log, &logs.tier).await?;
-            let checked = reference.check(&promise, &delivered);
-            checked.map_err(|error| format!("{promise:?}: {error}"))?;
+            reference.check(&promise, &delivered).map_err(|it| format!("{promise:?}: {it}"))?;
             if [restored.offsets.start, log.log_start_offset()] != [state.log_start_offset; 2] {
                 return Err(format!("{promise:?}: the log starts elsewhere: {restored:?}"));
             }

@@ -248,6 +248,7 @@ impl RestorePoints {
         if effort != Effort::Last {
             self.tier_older_topics(previous.is_none()).boxed().await?;
         }
+        crate::CopyGuard::new(&self.settings).record(metadata).await.map_err(io::Error::other)?;
         if effort != Effort::Routine {
             // A new entry orders this point after those that other brokers have already begun,
             // which may lack the newest records.

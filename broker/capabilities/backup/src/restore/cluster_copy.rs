@@ -55,8 +55,17 @@ impl Restore {
         let transfer = transfer(from, Arc::clone(&self.store), cluster_id);
         transfer.reserve(self.clock.unix_millis()).await?;
         // Segments come last, so that they have the records that the newest tails leave out.
-        let tails = point.list_tails(&backup, &catalog, self.at_ms.is_none()).await?.listed;
-        for object in [&point.object].into_iter().chain(&tails).chain(catalog.lives()) {
+        let mut objects = point.list_tails(&backup, &catalog, self.at_ms.is_none()).await?.listed;
+        // The restore takes the logins and ACLs from the newest point. Its tails come too, because
+        // every point in a store must be complete.
+        let now = self.clock.unix_millis();
+        if let Some(newest) = Point::newest_unless(&backup, &catalog, &point.object, now).await? {
+            objects.extend(newest.list_tails(&backup, &catalog, false).await?.listed);
+            objects.push(newest.object);
+            objects.sort_by(|one, other| one.key.cmp(&other.key));
+            objects.dedup();
+        }
+        for object in [&point.object].into_iter().chain(&objects).chain(catalog.lives()) {
             transfer.copy_one(&object.key, object.bytes, copied).await?;
         }
         transfer.copy(|key| !backup.has(key), copied).await?;

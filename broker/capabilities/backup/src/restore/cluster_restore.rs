@@ -25,6 +25,7 @@ use crate::error::RestoreError;
 use crate::points::point_reader::{EARLIER_POINT, Point, cluster_in, is_paused, partitions};
 use crate::points::retention::{FormerSetting, Retention};
 use crate::restore::access_changes::AccessChanges;
+use crate::restore::copy_guard::CopyGuard;
 use crate::restore::deleted_tails::carry_over;
 use crate::restore::former_ends::FormerEnds;
 use crate::restore::log_restore::{
@@ -56,6 +57,8 @@ pub struct Restore {
     pub at_ms: Option<i64>,
     /// Whether it creates a second cluster, whose readers have seen no offsets yet.
     pub is_copy: bool,
+    /// Take the logins, ACLs and suspensions of that point, instead of the newest ones.
+    pub takes_old_access: bool,
     /// Data directory of the restored broker.
     pub data_dir: PathBuf,
     /// Its id.
@@ -143,6 +146,8 @@ pub struct PlannedRestore {
     pub created_ms: Option<i64>,
     /// Why newer points would be skipped.
     pub damaged: Vec<String>,
+    /// As in [`Restored`].
+    pub access: AccessChanges,
 }
 
 impl Restore {
@@ -156,9 +161,11 @@ impl Restore {
         let catalog = backup.catalog().await?;
         self.check_empty()?;
         let erasures = Erasures::read(&backup, &catalog).await?;
-        let (point, damaged) = self.find(&backup, &catalog, &erasures).await?;
+        let (mut point, damaged) = self.find(&backup, &catalog, &erasures).await?;
+        let newest = self.newest(&backup, &catalog, &erasures, &point).await?;
+        let access = AccessChanges::settle(&mut point, newest.as_ref(), self.takes_old_access);
         let created_ms = (!catalog.points().is_empty()).then_some(point.object.created_ms);
-        Ok(PlannedRestore { created_ms, damaged })
+        Ok(PlannedRestore { created_ms, damaged, access })
     }
 
     /// Restores the cluster.
@@ -204,7 +211,11 @@ impl Restore {
         let created_ms = has_point.then_some(point.object.created_ms);
         let erased = point.erased.clone();
         let former_retention = self.retention.restore(&mut point.metadata);
-        let access = self.begin_life(&logs, &catalog, point, &restored).await?;
+        let newest = self.newest(&logs.backup, &catalog, &erasures, &point).await?;
+        let access = AccessChanges::settle(&mut point, newest.as_ref(), self.takes_old_access);
+        self.begin_life(&logs, &catalog, point, newest, &restored).await?;
+        let demanded = CopyGuard::demand(&unfinished.join("metadata"), access.enforcement);
+        demanded.map_err(|source| RestoreError::Directory { path: unfinished.clone(), source })?;
         let revoked_commits = logs.transactions.revoked_commits();
         damaged.extend(logs.damaged.into_inner());
         damaged.sort();
@@ -284,25 +295,36 @@ impl Restore {
         Point::find_without(backup, catalog, erasures, self.at_ms, clock.unix_millis()).await
     }
 
+    /// The newest readable point without what is erased, unless that is `point`.
+    async fn newest(
+        &self,
+        backup: &BackupStore,
+        catalog: &Catalog,
+        erasures: &Erasures,
+        point: &Point,
+    ) -> Result<Option<Point>, RestoreError> {
+        let now = self.clock.unix_millis();
+        let mut newest = Point::newest_unless(backup, catalog, &point.object, now).await?;
+        newest.iter_mut().for_each(|newest| newest.apply(erasures));
+        Ok(newest)
+    }
+
     /// Writes the metadata of the new life, and hands the store to it.
     async fn begin_life(
         &self,
         logs: &LogRestore,
         catalog: &Catalog,
         point: Point,
+        newest: Option<Point>,
         restored: &HashMap<TopicPartition, RestoredLog>,
-    ) -> Result<AccessChanges, RestoreError> {
+    ) -> Result<(), RestoreError> {
         let (Point { object, mut metadata, .. }, store_id) = (point, random_id());
         let backup = BackupStore::new(Arc::clone(&self.store), logs.backup.cluster_id(), store_id);
         let (life, now) = (catalog.next_life(metadata.life()), self.clock.unix_millis());
-        let newest = Point::newest_unless(&logs.backup, catalog, &object, now).await?;
         metadata.skip_schema_ids(newest.as_ref().map(|point| &point.metadata), life);
         if let Some(newest) = &newest {
             metadata.inherit_protection(&newest.metadata);
-            metadata.end_changed_certificates(&newest.metadata);
         }
-        let access =
-            newest.map(|it| AccessChanges::between(it.metadata.topology(), metadata.topology()));
         backup.put_life(life, (object.store_id, object.metadata_index), now).await?;
         let index =
             (metadata.topology().level >= level::CLUSTER_LIVES).then_some(object.metadata_index);
@@ -334,7 +356,7 @@ impl Restore {
             let text = "an erasure began during the restore: run the command again";
             return Err(RestoreError::NoPoint(text.to_owned()));
         }
-        Ok(access.unwrap_or_default())
+        Ok(())
     }
 
     pub(crate) fn check_empty(&self) -> Result<(), RestoreError> {

@@ -1,7 +1,8 @@
 //! What an undelete can know of the moment at which its topic was deleted.
 
 use strandline_admin_api::types::{CopyOutcome, GapKind};
-use strandline_metadata::{DeletedTopic, FormerTopic};
+use strandline_metadata::controller::{add_acls, returning_denials};
+use strandline_metadata::{Command, DeletedTopic, FormerTopic, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_settings::topic_settings::LINK_NAME;
 use strandline_tiering::BackupStore;
@@ -14,22 +15,36 @@ use crate::restore::former_ends::FormerEnd;
 /// Partitions that a report names.
 const PARTITIONS_MAX: usize = 20;
 
-/// Where the partitions have ended. Where no leader has reported that, the last point before the
-/// deletion still shows whether tails are lost.
-pub(super) async fn ends(
+/// The last restore point before the deletion.
+pub(super) async fn last_point(
     backup: &BackupStore,
     note: &DeletedTopic,
     now_ms: i64,
-) -> Result<Vec<FormerEnd>, RestoreError> {
-    let Some(former) = &note.former else { return Ok(Vec::new()) };
+) -> Result<Option<Point>, RestoreError> {
     let catalog = backup.catalog().await?;
     let mut earlier = catalog.candidates(Some(note.deleted_timestamp), now_ms);
     // A restore may have discarded the records of another life.
     earlier.retain(|point| point.store_id == backup.store_id());
-    let point = Point::first_readable(backup, earlier, &mut Vec::new()).await?;
+    Ok(Point::first_readable(backup, earlier, &mut Vec::new()).await?)
+}
+
+/// The commands that keep out whoever was denied the topic, even if that ACL was deleted with it.
+pub(super) fn denials(note: &DeletedTopic, point: &Point, present: &Topology) -> Vec<Command> {
+    let former = point.metadata.topology();
+    let topic = former.topic(&note.topic_id).map(|topic| &**topic);
+    add_acls(&returning_denials(former, present, topic))
+}
+
+/// Where the partitions have ended. Where no leader has reported that, the last `point` still
+/// shows whether tails are lost.
+pub(super) fn ends(
+    note: &DeletedTopic,
+    former: &FormerTopic,
+    point: Option<&Point>,
+) -> Vec<FormerEnd> {
     let end = |(partition, unclean_epoch): (i32, &i32)| {
         let tp = TopicPartition { topic_id: note.topic_id, partition };
-        let end = point.as_ref().and_then(|point| surviving_end(point, tp, *unclean_epoch));
+        let end = point.and_then(|point| surviving_end(point, tp, *unclean_epoch));
         let in_point = end.filter(|end| end.is_tiered).map_or(0, |end| end.end_offset);
         match note.positions().map(|_| FormerEnd::of_deleted(note, partition)) {
             Some(end) if end.is_estimate() => FormerEnd::at_least(end.known.max(in_point)),
@@ -37,7 +52,7 @@ pub(super) async fn ends(
             None => FormerEnd::exactly(in_point),
         }
     };
-    Ok((0..).zip(&former.unclean_epochs).map(end).collect())
+    (0..).zip(&former.unclean_epochs).map(end).collect()
 }
 
 /// Whether a link writes the topic again after its undelete.

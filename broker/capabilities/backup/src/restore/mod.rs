@@ -4,6 +4,7 @@ pub(crate) mod access_changes;
 pub(crate) mod admission;
 pub(crate) mod cluster_copy;
 pub(crate) mod cluster_restore;
+pub(crate) mod copy_guard;
 pub(crate) mod deleted_tails;
 pub(crate) mod deletion;
 pub(crate) mod former_ends;

@@ -10,7 +10,7 @@
 //! a consumer never sees the log end before an offset that it has already read.
 
 use std::collections::{BTreeSet, HashMap};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +34,7 @@ use strandline_tiering::{
 
 use crate::error::RestoreError;
 use crate::points::point_reader::Point;
+use crate::restore::copy_guard::CopyGuard;
 use crate::restore::log_restore::{LogRestore, blocking};
 use crate::restore::transactions::RestoredTransactions;
 use crate::tails::tail_prefetch::LogWork;
@@ -43,6 +44,10 @@ const JOB: JobSpec =
 
 /// The subdirectory that marks a data directory as that of a read-only replica.
 const REPLICA_DIR: &str = "read-only";
+
+/// The folder in [`REPLICA_DIR`] that marks a replica which must enforce what its cluster does. One
+/// that an older version has created lacks it, so that an upgrade locks out none of its clients.
+const GUARDED_DIR: &str = "guarded";
 
 /// Number of logs that catch up concurrently, each with up to 16 MiB of memory.
 const CONCURRENT_LOGS: usize = 8;
@@ -72,9 +77,12 @@ pub fn check_directory(dir: &Path, is_read_only: bool) -> Result<(), String> {
                  of its own"
             ))
         }
-        (true, false) => std::fs::create_dir(&folder)
-            .and_then(|()| std::fs::File::open(dir)?.sync_all())
-            .map_err(|error| format!("cannot write to `{shown}`: {error}")),
+        (true, _) if !dir.join("metadata").exists() => {
+            std::fs::create_dir_all(folder.join(GUARDED_DIR))
+                .and_then(|()| std::fs::File::open(&folder)?.sync_all())
+                .and_then(|()| std::fs::File::open(dir)?.sync_all())
+                .map_err(|error| format!("cannot write to `{shown}`: {error}"))
+        }
         _ => Ok(()),
     }
 }
@@ -126,6 +134,10 @@ impl ManifestLog for FollowedManifests {
 /// The parts of the broker that a read-only replica uses.
 #[derive(Debug)]
 pub struct ReadOnlyOptions {
+    /// Its data directory.
+    pub data_dir: PathBuf,
+    /// What its settings enforce.
+    pub guard: CopyGuard,
     /// `tier.tail.interval`.
     pub tail_interval: Duration,
     /// Its own metadata.
@@ -195,7 +207,10 @@ impl std::fmt::Debug for ReadOnlyReplica {
 impl ReadOnlyReplica {
     /// Catches up with the store, and follows the original cluster from then on. Waits, and logs the
     /// reason, while the store is unavailable or has no restore point.
-    pub async fn start(options: ReadOnlyOptions, supervisor: &Supervisor) {
+    ///
+    /// # Errors
+    /// If it lacks the logins or ACLs of the original cluster. The message names the settings.
+    pub async fn start(options: ReadOnlyOptions, supervisor: &Supervisor) -> Result<(), String> {
         let (backup, journal) = (options.tier.backup(), Arc::clone(&options.journal));
         let (tables, transactions) = (Tables::default(), RestoredTransactions::unchanged());
         let logs = LogRestore::new(backup, tables, transactions, journal, &options.clock);
@@ -205,7 +220,7 @@ impl ReadOnlyReplica {
         let (job, interval) =
             (supervisor.job(JOB), replica.options.tail_interval / POLLS_PER_INTERVAL);
         // One partition that cannot be read does not keep the others from being served.
-        while !replica.poll(&job).await && replica.histories.is_empty() {
+        while !replica.poll(&job).await? && replica.histories.is_empty() {
             tokio::time::sleep(interval).await;
         }
         let stop = supervisor.stopping(JOB.phase);
@@ -213,24 +228,27 @@ impl ReadOnlyReplica {
             let following = async {
                 loop {
                     job.pause(interval).await;
-                    replica.poll(&job).await;
+                    // The failed job shows the reason in the health report.
+                    drop(replica.poll(&job).await);
                 }
             };
             stop.run_until_cancelled(following).await;
             replica.options.tier.close().await;
         });
+        Ok(())
     }
 
-    /// Polls the store once. Returns false on failure.
-    async fn poll(&mut self, job: &Job) -> bool {
+    /// Polls the store once. Returns false on a failure that may pass, and the reason if this
+    /// replica must not serve the topics.
+    async fn poll(&mut self, job: &Job) -> Result<bool, String> {
         let Err(error) = job.attempt(self.catch_up().boxed()).await else {
             self.options.tier.report_success();
             self.failure.clear();
-            return true;
+            return Ok(true);
         };
-        match error {
+        match &error {
             RestoreError::Store(error @ TierError::Store(_)) => {
-                self.options.tier.report(None, &error)
+                self.options.tier.report(None, error)
             }
             error => {
                 let failure = error.to_string();
@@ -242,7 +260,7 @@ impl ReadOnlyReplica {
                 self.failure = failure;
             }
         }
-        false
+        if let RestoreError::Unsecured(reason) = error { Err(reason) } else { Ok(false) }
     }
 
     async fn catch_up(&mut self) -> Result<(), RestoreError> {
@@ -301,6 +319,7 @@ impl ReadOnlyReplica {
             return Ok(());
         }
         let is_new_history = former.is_none();
+        self.check_enforcement(metadata.topology())?;
         let own = self.options.metadata.topology();
         let is_stored = |topic: &&Arc<Topic>| {
             (0..).zip(&topic.partitions).any(|(partition, _)| {
@@ -335,6 +354,23 @@ impl ReadOnlyReplica {
         drop(manifests);
         self.point = Some(followed);
         Ok(())
+    }
+
+    /// Stops serving if the `original` cluster enforces more than this replica, as when it has
+    /// been secured since the replica's start.
+    fn check_enforcement(&mut self, original: &Topology) -> Result<(), RestoreError> {
+        let Some(refusal) = self.options.guard.refusal(original.known_enforcement()) else {
+            return Ok(());
+        };
+        if !self.options.data_dir.join(REPLICA_DIR).join(GUARDED_DIR).exists() {
+            if self.point.is_none() {
+                tracing::warn!("a new read-only replica would not start: {refusal}");
+            }
+            return Ok(());
+        }
+        self.histories.clear();
+        self.options.partitions.all().iter().for_each(|partition| partition.resign());
+        Err(RestoreError::Unsecured(refusal))
     }
 
     /// Changes the replica's own metadata, and waits until its partitions have applied the changes.

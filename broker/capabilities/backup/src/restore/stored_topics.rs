@@ -555,7 +555,9 @@ impl StoredTopics {
             if !has_any && !is_tiered {
                 return Err(not_stored(topic.label));
             }
-            let ends = deletion::ends(&self.tier.backup(), &note, self.points.now_ms()).await?;
+            let point =
+                deletion::last_point(&self.tier.backup(), &note, self.points.now_ms()).await?;
+            let ends = deletion::ends(&note, former, point.as_ref());
             // A link copies the lost records again.
             if !deletion::is_linked(former) {
                 target.former_ends.clone_from(&ends);
@@ -565,6 +567,12 @@ impl StoredTopics {
                 log.missing += (end.known - log.stored_end).max(0);
             }
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
+            let present = self.metadata.topology();
+            for denials in
+                point.map(|it| deletion::denials(&note, &it, &present)).unwrap_or_default()
+            {
+                self.metadata.propose(denials).await?;
+            }
             written.create(&self.metadata).await?;
             let mut undeleted = written.summary(topic.label, note.deleted_timestamp);
             deletion::report(

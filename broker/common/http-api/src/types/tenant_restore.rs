@@ -18,8 +18,9 @@ choices! {
 
 objects! {
     /// Returns a suspended tenant to a restore point: its topics with their records and configs, its
-    /// committed offsets, users, ACLs and quotas. The tenant stays suspended. If its broker stops,
-    /// another one continues it. If it fails, repeat the request.
+    /// committed offsets and quotas. Its users and ACLs stay, but a topic that returns gets back its
+    /// denials. The tenant stays suspended. If its broker stops, another one continues it. If it
+    /// fails, repeat the request.
     struct RestoreTenant {
         /// The tenant.
         tenant: String,
@@ -27,6 +28,8 @@ objects! {
         at_ms: i64,
         /// Topics that stay as they are now, with their offsets, by their names within the tenant.
         keep: Vec<String> = default,
+        /// Also return the users and ACLs to the restore point, if an intruder has changed them.
+        old_access: Option<bool>,
         /// Only report what would be done. The tenant need not be suspended.
         dry_run: bool = default,
     }
@@ -45,7 +48,10 @@ objects! {
         topics: Vec<TopicRestore>,
         /// The number of groups whose offsets are restored.
         groups: usize,
-        /// The users that come back, are deleted, or get their former password.
+        /// How the present users and ACLs differ from those of the restore point.
+        access: AccessSince = default,
+        /// The users that come back, are deleted, or get their former password. Empty without
+        /// `old_access`.
         users: Vec<String>,
         /// The number of ACLs that come back or are deleted.
         acls: usize,
@@ -53,6 +59,23 @@ objects! {
         quotas: usize,
         /// Why the restore is refused. Nothing is changed if there is any.
         obstacles: Vec<String>,
+    }
+
+    /// What has happened to a tenant's users and ACLs since a restore point. ACLs are only counted,
+    /// because the operator cannot see those of a tenant.
+    struct AccessSince {
+        /// The users that were created.
+        users_added: Vec<String>,
+        /// The users that were deleted.
+        users_deleted: Vec<String>,
+        /// The users whose passwords were set.
+        users_changed: Vec<String>,
+        /// The number of ACLs that were created.
+        acls_added: usize,
+        /// The number of ACLs that were deleted.
+        acls_deleted: usize,
+        /// Whether the restore undoes these changes.
+        is_undone: bool,
     }
 
     /// A topic in the restore of a tenant.

@@ -78,6 +78,9 @@ pub(crate) struct Pod {
     /// Start even if objects are missing or damaged
     #[arg(long)]
     pub(crate) restore_incomplete: bool,
+    /// Also take the logins, ACLs and suspensions of that time
+    #[arg(long, requires = "restore_at")]
+    pub(crate) restore_old_access: bool,
     /// The service of the admin port. A restore is refused while a broker responds there
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: String,

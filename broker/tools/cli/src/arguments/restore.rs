@@ -19,6 +19,9 @@ pub(crate) struct Restore {
     /// Restore the state at this time: an age such as 2h, or a date [default: the newest state]
     #[arg(long, value_name = "TIME", value_parser = timestamp)]
     pub(crate) at: Option<i64>,
+    /// Also take the logins, ACLs and suspensions of that time, if an intruder has changed them
+    #[arg(long, requires = "at")]
+    pub(crate) old_access: bool,
     /// Skip the confirmation
     #[arg(long)]
     pub(crate) yes: bool,

@@ -15,6 +15,9 @@ pub(crate) struct TenantRestore {
     /// Leave this topic and its offsets as they are now; can be repeated
     #[arg(long, value_name = "TOPIC")]
     pub(crate) keep: Vec<String>,
+    /// Also take the users and ACLs of that time, if an intruder has changed them
+    #[arg(long)]
+    pub(crate) old_access: bool,
     /// Only show what would be done
     #[arg(long)]
     pub(crate) dry_run: bool,

@@ -82,7 +82,11 @@ async fn restore_into(pod: &Pod, settings: &Settings) -> Result<()> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
     let store = restore::open(&url, &clock).await?;
     restore::check_join(settings, store.as_ref(), false).await?;
-    let request = Restore { at_ms: pod.restore_at, ..restore::new(settings, store, &clock) };
+    let request = Restore {
+        at_ms: pod.restore_at,
+        takes_old_access: pod.restore_old_access,
+        ..restore::new(settings, store, &clock)
+    };
     let code = restore::finish(request, super::broker::settings(pod)?, DataFormat::Text).await?;
     ensure!(
         code == ExitCode::SUCCESS || pod.restore_incomplete,

@@ -66,6 +66,7 @@ impl Cluster {
                 data_dir,
                 broker_id: i32::try_from(node).unwrap(),
                 simulated_log,
+                takes_old_access: false,
                 retention: Retention::of(&settings),
                 clock: clock as Arc<_>,
             };

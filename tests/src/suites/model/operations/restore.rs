@@ -88,16 +88,22 @@ pub(super) fn restore(
     let at = at.filter(|time| !may_have_expired(world, *time));
     world.note(format_args!("restore at {at:?}, with all records: {has_all_records}"));
     world.timeline.rest(past_now());
-    let report = world.cluster.found(&restore_words(at))?;
-    world.end_certificates_since(at.unwrap_or(i64::MAX));
+    let old_access_at = at.filter(|_| world.next_number().is_multiple_of(4));
+    let flag = if old_access_at.is_some() { " --old-access" } else { "" };
+    let report = world.cluster.found(&format!("{}{flag}", restore_words(at)))?;
+    world.end_certificates_since(old_access_at.unwrap_or(i64::MAX));
     let mut window = world.timeline.window(at);
     window.has_all_records = has_all_records;
+    window.takes_old_access = old_access_at.is_some();
     let mut state = identify(world, &window, world.cluster.any(), &report)?;
     check_offsets_are_skipped(world, &state)?;
     for topic in state.topics.values_mut() {
         topic.history = world.next_number();
     }
     *world.timeline.change() = state;
+    if !world.has_tenant() {
+        world.end_certificates_since(0);
+    }
     if world.reference().terms.is_suspended {
         world.set_suspended(false)?;
     }

@@ -22,7 +22,9 @@ pub(super) const OPERATION: Operation = Operation {
 };
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    if !world.has_tenant() {
+    // The former release always takes the old users and ACLs.
+    let has_former = world.cluster.live().any(|node| !matches!(node.former_program(), Ok(None)));
+    if !world.has_tenant() || has_former {
         return Ok(Done::NotApplicable);
     }
     let mut topics = world.reference().topics.iter();
@@ -50,7 +52,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         write_some(world, random, &name)?;
     }
     world.set_suspended(true)?;
-    let (began, words) = (past_now(), format!("tenant restore {TENANT} --at {at}"));
+    let takes_old_access = random.random_bool(0.3);
+    let flag = if takes_old_access { " --old-access" } else { "" };
+    let (began, words) = (past_now(), format!("tenant restore {TENANT} --at {at}{flag}"));
     world.note(&words);
     let is_restored = persist(|| match world.cluster.admin(&words)?.output() {
         Ok(_) => Ok(true),
@@ -67,8 +71,14 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         for (name, topic) in state.topics.iter_mut().filter(|(name, _)| is_tenants(name)) {
             seen.topics.get(name).into_iter().for_each(|seen| topic.follow_skipping_groups(seen));
         }
+        if takes_old_access {
+            state.take_tenants_access(&former);
+        }
         *world.timeline.change() = state;
         world.transactions.retain(|_, producer| producer.tenant != TENANT);
+    }
+    for name in former.topics.keys().filter(|name| is_tenants(name)) {
+        world.adopt_denial(name)?;
     }
     // The restore replaces one thing after the other, in an order that it does not promise.
     let ended = world.snapshot()?;

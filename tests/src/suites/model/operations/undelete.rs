@@ -72,6 +72,7 @@ fn undelete(world: &mut World, name: &str, (topic, time): (Topic, i64)) -> Resul
     let reference = world.timeline.change();
     reference.deleted.remove(name);
     reference.topics.insert(name.to_owned(), topic);
+    world.adopt_denial(name)?;
     world.wait_for_brokers(name)?;
     Ok(Done::Yes)
 }

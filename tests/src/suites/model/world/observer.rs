@@ -10,7 +10,9 @@ use strandline_protocol::messages::{
 };
 
 use super::{Address, Session, TOPIC, To, check, tokens};
-use crate::suites::model::reference::{Configs, Rights, Seen, SeenTopic, qualified, split};
+use crate::suites::model::reference::{
+    Configs, Rights, Seen, SeenTopic, denial_of, qualified, split,
+};
 
 /// The user who may do everything within the one tenant.
 pub(crate) const TENANT_ADMIN: &str = "acme/admin";
@@ -56,6 +58,25 @@ impl Address {
     }
 }
 
+impl super::World {
+    /// Accepts that a topic which came back from the store has a denial of its past again. The
+    /// reference knows neither the brokers' own restore points, nor whether the topic was recreated.
+    pub(crate) fn adopt_denial(&mut self, topic: &str) -> Result<()> {
+        let (denial, tenant) = (denial_of(topic), split(topic).0);
+        if self.reference().acls.contains(&denial) || !self.timeline.has_had_acl(&denial) {
+            return Ok(());
+        }
+        let seen = super::persist(|| {
+            let mut seen = Seen::default();
+            self.cluster.address().admin_of(tenant)?.observe_acls(tenant, &mut seen).map(|()| seen)
+        })?;
+        if seen.acls.contains(&denial) {
+            self.timeline.change().acls.insert(denial);
+        }
+        Ok(())
+    }
+}
+
 impl Session {
     pub(crate) fn configs(&self, topic: &str) -> Result<Configs> {
         let resources = vec![DescribeConfigsResource {
@@ -85,6 +106,10 @@ impl Session {
             let observed = self.observe_group(tenant, group, seen);
             observed.with_context(|| format!("offsets of {group}"))?;
         }
+        self.observe_acls(tenant, seen)
+    }
+
+    fn observe_acls(&self, tenant: &str, seen: &mut Seen) -> Result<()> {
         let request = DescribeAclsRequest {
             resource_type_filter: ANY,
             resource_name_filter: None,

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! plan ──> restore point for the undo ──> write the former topics under new ids   nothing is changed
-//!      ──> abort transactions, delete the present topics, create the new ones,
-//!          set offsets, users, ACLs, quotas, schemas ──> verify with another restore point
+//!      ──> add denials, abort transactions, delete the present topics, create the new ones,
+//!          set offsets, quotas, schemas ──> verify with another restore point
 //! ```
 //!
 //! The tenant's entry records only that a restore is unfinished, and how to undo it. The goal depends
@@ -21,13 +21,13 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{Progress, RestoreTenant, Unit};
-use strandline_metadata::controller::{restore_access, restore_schemas};
+use strandline_metadata::controller::{add_acls, restore_access, restore_schemas};
 use strandline_metadata::records::{
     AbortTransaction, DeleteTopic, RestoreGroup, TransactionRecord,
 };
 use strandline_metadata::{
     COORDINATOR_SHARDS, Command, Limit, Metadata, ProposeError, RestoredOffsets, Tables,
-    TenantState, TransactionState, tenant_of_key,
+    TenantState, Topology, TransactionState, tenant_of_key,
 };
 use strandline_protocol::TopicPartition;
 use strandline_tiering::Catalog;
@@ -146,7 +146,8 @@ impl TenantRestoration<'_> {
         if undo_at_ms != created_ms {
             self.report_changes_since(undo_at_ms, &catalog, &plan).boxed().await;
         }
-        let undo = format!("strandline tenant restore {tenant} --at {undo_at_ms}");
+        let flag = if plan.report.access.is_undone { " --old-access" } else { "" };
+        let undo = format!("strandline tenant restore {tenant} --at {undo_at_ms}{flag}");
         tracing::info!("restoring the tenant {tenant} to {}; undo with `{undo}`", plan.report.time);
         self.reporter
             .note(format!("The state before the restore is saved. To return to it: {undo}"));
@@ -375,6 +376,8 @@ impl TenantRestoration<'_> {
         written: &[WrittenTopic],
     ) -> Result<(), String> {
         let (metadata, tenant) = (self.metadata, &*self.request.tenant);
+        // No topic is there without its denials.
+        self.propose_all(add_acls(&plan.denials)).await?;
         // Otherwise a producer could commit a transaction whose first records are gone.
         let is_open = |record: &TransactionRecord| {
             record.current_state() == TransactionState::Ongoing
@@ -406,7 +409,7 @@ impl TenantRestoration<'_> {
         let groups: Vec<RestoreGroup> = plan.groups.iter().map(restored).collect();
         self.propose_all(groups.iter().cloned().map(Command::from).collect()).await?;
         // In order: removals make room below the tenant's limits.
-        let access = restore_access(&metadata.topology(), point.metadata.topology(), tenant);
+        let access = self.access_changes(&metadata.topology(), point);
         for command in access.into_iter().chain(self.schema_changes(metadata.tables(), point)) {
             metadata.propose(command).await.map_err(|error| error.to_string())?;
         }
@@ -459,13 +462,18 @@ impl TenantRestoration<'_> {
         if let Some(group) = groups.iter().find(|group| !offsets::is_restored(tables, group)) {
             return Err(format!("the group {} has other offsets", group_name(&group.group_id)));
         }
-        if !restore_access(topology, point.metadata.topology(), tenant).is_empty() {
+        if !self.access_changes(topology, point).is_empty() {
             return Err("users, ACLs or quotas were changed meanwhile".to_owned());
         }
         if !self.schema_changes(tables, point).is_empty() {
             return Err("schemas were changed meanwhile".to_owned());
         }
         Ok(())
+    }
+
+    fn access_changes(&self, present: &Topology, point: &Point) -> Vec<Command> {
+        let takes_old = self.request.old_access == Some(true);
+        restore_access(present, point.metadata.topology(), &self.request.tenant, takes_old)
     }
 
     fn schema_changes(&self, present: &Tables, point: &Point) -> Vec<Command> {

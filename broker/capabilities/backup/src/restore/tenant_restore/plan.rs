@@ -3,8 +3,12 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use strandline_admin_api::types::{RestoreTenant, TenantRestore, TopicAction, TopicRestore};
-use strandline_metadata::controller::restore_access;
+use strandline_admin_api::types::{
+    AccessSince, RestoreTenant, TenantRestore, TopicAction, TopicRestore,
+};
+use strandline_metadata::controller::{
+    AccessDifferences, OwnedAcl, restore_access, returning_denials,
+};
 use strandline_metadata::{Command, Limit, Tables, Topic, Topology, level, tenant_of_key};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -22,6 +26,8 @@ pub(super) struct Plan {
     pub(super) deleted: Vec<Arc<Topic>>,
     /// The keys of the point's groups that have offsets in the restored topics.
     pub(super) groups: Vec<StrBytes>,
+    /// The ACLs that the topics which return get back.
+    pub(super) denials: Vec<OwnedAcl>,
     pub(super) report: TenantRestore,
 }
 
@@ -47,14 +53,18 @@ impl Plan {
         let ids: BTreeSet<Uuid> = restored.iter().map(|topic| topic.id).collect();
         let mut groups = groups_of(point.metadata.tables(), tenant);
         groups.retain(|group| offset_count(point.metadata.tables(), group, &ids) > 0);
+        let mut denials =
+            returning_denials(former, present.topology, restored.iter().map(|it| &**it));
+        // The tenant's own come with all its former ACLs then, but the operator's do not.
+        denials.retain(|denial| request.old_access != Some(true) || denial.tenant.is_empty());
         let report = TenantRestore {
             time: point_date(point.object.created_ms).to_string(),
             dry_run: request.dry_run,
             topics: actions(&restored, &deleted, &request.keep),
             groups: groups.len(),
-            ..access_changes(tenant, present.topology, former)
+            ..access_changes(request, present.topology, former, denials.len())
         };
-        let mut plan = Self { restored, deleted, groups, report };
+        let mut plan = Self { restored, deleted, groups, denials, report };
         let is_unknown = |name: &&String| {
             [present.topology, former].iter().all(|of| of.topic_by_name(tenant, name).is_none())
         };
@@ -148,7 +158,13 @@ impl Plan {
         ];
         let needed = needed.map(|(limit, count)| (limit, count as u64)).into_iter();
         let as_before = |limit| (limit, former.count(tenant, limit).unwrap_or(0));
-        for (limit, count) in needed.chain([Limit::Users, Limit::Acls].map(as_before)) {
+        let added = self.denials.iter().filter(|denial| !denial.tenant.is_empty()).count() as u64;
+        let acls = present.topology.count(tenant, Limit::Acls).unwrap_or(0) + added;
+        let access = match self.report.access.is_undone {
+            true => vec![as_before(Limit::Users), as_before(Limit::Acls)],
+            false => Vec::from_iter((added > 0).then_some((Limit::Acls, acls))),
+        };
+        for (limit, count) in needed.chain(access) {
             if let Some(most) = present.topology.limit(tenant, limit).filter(|most| count > *most) {
                 let name = limit.name();
                 obstacles.push(format!(
@@ -220,9 +236,29 @@ pub(super) fn actions(
     actions.into_iter().map(|(name, action)| TopicRestore { name, action, offsets: None }).collect()
 }
 
-fn access_changes(tenant: &str, present: &Topology, former: &Topology) -> TenantRestore {
-    let (mut report, mut users) = (TenantRestore::default(), BTreeSet::new());
-    for command in restore_access(present, former, tenant) {
+fn access_changes(
+    request: &RestoreTenant,
+    present: &Topology,
+    former: &Topology,
+    denials: usize,
+) -> TenantRestore {
+    let (tenant, is_undone) = (&*request.tenant, request.old_access == Some(true));
+    let (since, prefix) = (AccessDifferences::between(former, present), format!("{tenant}/"));
+    let own = |users: &BTreeSet<String>| {
+        users.iter().filter_map(|user| user.strip_prefix(&prefix)).map(str::to_owned).collect()
+    };
+    let count = |acls: &[OwnedAcl]| acls.iter().filter(|acl| *acl.tenant == *tenant).count();
+    let access = AccessSince {
+        users_added: own(&since.users_added),
+        users_deleted: own(&since.users_deleted),
+        users_changed: own(&since.users_changed),
+        acls_added: count(&since.acls_added),
+        acls_deleted: count(&since.acls_deleted),
+        is_undone,
+    };
+    let mut report = TenantRestore { access, acls: denials, ..TenantRestore::default() };
+    let mut users = BTreeSet::new();
+    for command in restore_access(present, former, tenant, is_undone) {
         match command {
             Command::AddAcls(added) => report.acls += added.acls.len(),
             Command::RemoveAcls(removed) => report.acls += removed.acls.len(),
