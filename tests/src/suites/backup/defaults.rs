@@ -10,6 +10,7 @@ use super::site::Site;
 use super::topic::{NOT_TIERED, Topic};
 use super::{eventually, links};
 use crate::suites::admin::Api;
+use crate::suites::tenants::{self, OPERATOR, Store};
 
 const MIN_ISR: &str = "min.insync.replicas";
 const TIERED: &str = "remote.storage.enable";
@@ -151,4 +152,23 @@ pub(super) fn finalized(site: &mut Site) -> Result<()> {
     eventually(|| node.admin("status --check")?.output())?;
     node.destroy()?;
     Topic("older").expect(&site.start_restored(None)?, &records)
+}
+
+pub(super) fn tenant_bill(site: &mut Site) -> Result<()> {
+    let settings = [("metadata.initial.level", "9")];
+    let site = tenants::Site::start(&site.dir.join("tenants"), 1, Store::Directory, &settings)?;
+    site.create_tenant("acme", None)?;
+    let owner = site.api("acme/admin");
+    let topic = json!({ "name": "older", "configs": { TIERED: "false" } });
+    owner.expect(201, "POST /v1/topics", &topic)?;
+    owner.expect(204, "PATCH /v1/topics/older/configs", &json!({ "configs": { TIERED: null } }))?;
+    let text = site.admin(OPERATOR, "cluster upgrade")?.output()?;
+    let is_billed = |line: &str| line.contains("acme/older: ") && line.ends_with("bill changes");
+    ensure!(text.lines().any(is_billed) && text.contains("tiered_byte_hours"), "{text}");
+    site.admin(OPERATOR, "cluster upgrade --finalize")?.output()?;
+    site.admin(OPERATOR, "restore-point create")?.output()?;
+    let configs = owner.get("/v1/topics/older/configs")?;
+    let mut items = configs["items"].as_array().context("no configs")?.iter();
+    ensure!(items.any(|it| it["name"] == TIERED && it["value"] == "true"), "{configs}");
+    Ok(())
 }

@@ -89,6 +89,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("defaults: a linked topic gains replicas", defaults::linked_replicas),
     ("defaults: a topic that is older than the bucket is restored", defaults::new_bucket),
     ("defaults: finalizing tiers the topics of its preview", defaults::finalized),
+    ("defaults: the preview says that a bill changes", defaults::tenant_bill),
     ("a clean stop makes a restore point", promises::stopped),
     ("a second snapshot notices lost segments", promises::lost_segments),
     ("a broker that waits for its cluster says so", clusters::waiting),
