@@ -153,6 +153,7 @@ impl HealthSource for ReplicaHealth {
             }));
         }
         found.extend(about(too_many_producers(id), |it| it.log().refuses_new_producers()));
+        found.extend(about(discarded_records(id), Partition::has_discarded_records));
         found.extend(self.missing_store(&all));
         if self.metadata.is_full() {
             let problem = "there is no disk space for more metadata";
@@ -172,4 +173,16 @@ fn too_many_producers(broker: i32) -> HealthFinding {
          the pool `producers` is full, raise `memory`.",
     );
     finding.about(format!("producers {broker}"))
+}
+
+/// It is a notice, because an ordinary crash during a write looks the same.
+fn discarded_records(broker: i32) -> HealthFinding {
+    let finding = HealthKind::Deletion.finding(
+        format!("have lost records that broker {broker} lacked when it restarted as their only in-sync replica"),
+        "No producer with acks=all was told that they were written, unless that broker was started \
+         from a disk snapshot.",
+        "If it was, find their offsets in its log, and send them again. This notice ends when that \
+         broker restarts.",
+    );
+    finding.about(format!("discarded {broker}")).into_notice()
 }

@@ -56,7 +56,7 @@ choices! {
         TenantLimit = "tenant_limit",
         /// A move of the bucket or the restore of a tenant is unfinished, and is not running.
         Unfinished = "unfinished",
-        /// A changed config has deleted most of a topic, and that can still be undone.
+        /// A changed config has deleted most of a topic, or a replica has discarded records.
         Deletion = "deletion",
         /// Events are missing in the audit log.
         Audit = "audit",

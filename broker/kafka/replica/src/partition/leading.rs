@@ -1,5 +1,6 @@
 //! The leader's side of replication.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -13,6 +14,12 @@ use crate::leader::{Event, IsrProposal, Leader};
 use crate::push_compression::PushCompressor;
 
 impl Partition {
+    /// Whether a returning replica has discarded records, because this broker lacked them when it
+    /// restarted as the only in-sync replica.
+    pub fn has_discarded_records(&self) -> bool {
+        self.has_discarded_records.load(Ordering::Relaxed)
+    }
+
     /// The epoch in which this broker is the leader, even if it does not serve clients yet.
     pub fn elected_epoch(&self) -> Option<i32> {
         self.state.lock().replica.leader().map(Leader::leader_epoch)
@@ -63,6 +70,7 @@ impl Partition {
                 "a returning replica discards records that this broker lacked when it restarted \
                  as the only in-sync replica. They were not acknowledged, unless this broker was \
                  started from a disk snapshot");
+            self.has_discarded_records.store(true, Ordering::Relaxed);
         }
         let is_in_isr = state.replica.leader().is_some_and(|l| l.is_in_isr(replica));
         session.set_catching_up(!is_in_isr);

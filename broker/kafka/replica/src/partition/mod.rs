@@ -134,6 +134,7 @@ pub struct Partition {
     /// Whether the journal, and the store, are to lose their records below the log start.
     pub(crate) wants_clean_start: [AtomicBool; 2],
     violation: OnceLock<Box<Violation>>,
+    has_discarded_records: AtomicBool,
     disk_space: DiskSpace,
     pub packer: Packer,
     pub traffic: TrafficCounter,
@@ -178,6 +179,7 @@ impl Partition {
             wanted_clean_end: AtomicI64::new(0),
             wants_clean_start: Default::default(),
             violation: OnceLock::new(),
+            has_discarded_records: AtomicBool::new(false),
             disk_space: DiskSpace::default(),
             packer: Packer::default(),
             traffic: TrafficCounter::default(),
