@@ -4,6 +4,12 @@ use super::*;
 use crate::Command;
 use crate::image::coordinator_shard;
 
+fn cluster() -> SimulatedMetadata {
+    let mut metadata = super::cluster();
+    metadata.image.topology.level = crate::level::LAST_POSITIONS;
+    metadata
+}
+
 fn apply(metadata: &mut SimulatedMetadata, command: impl Into<Command>) {
     metadata.apply(1, incarnation(1), command.into()).unwrap();
 }

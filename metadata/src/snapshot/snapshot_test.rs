@@ -66,8 +66,8 @@ fn damage_anywhere_is_refused() {
 #[test]
 fn another_level_is_refused_with_both_numbers() {
     let dir = tempfile::tempdir().unwrap();
-    let error = open(dir.path(), &bytes(10)).unwrap_err().to_string();
-    assert_eq!(error, "the metadata is at level 10, this build supports levels 1 to 9");
+    let error = open(dir.path(), &bytes(11)).unwrap_err().to_string();
+    assert_eq!(error, "the metadata is at level 11, this build supports levels 1 to 10");
 }
 
 #[test]

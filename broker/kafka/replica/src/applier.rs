@@ -167,8 +167,12 @@ impl Applier {
             let topic = self.assign_roles(topic);
             assigned = assigned.and(topic);
         }
-        for id in &gone {
-            self.partitions.of_topic(id).iter().for_each(|partition| partition.resign());
+        for partition in gone.iter().flat_map(|id| self.partitions.of_topic(id)) {
+            let leader_epoch = partition.leader_epoch();
+            partition.resign();
+            if let Some(epoch) = leader_epoch.filter(|_| partition.topic().config().wants_store) {
+                self.partitions.deleted_ends.add(&partition, epoch);
+            }
         }
         assigned?;
         for topic in &changed {
@@ -475,11 +479,7 @@ impl Applier {
     fn delete_topic(&self, id: &Uuid, metadata_index: u64) -> Result<(), LogError> {
         let removed = self.partitions.remove_topic(id);
         for partition in &removed {
-            let leader_epoch = partition.leader_epoch();
             partition.resign();
-            if let Some(epoch) = leader_epoch.filter(|_| partition.topic().config().wants_store) {
-                self.partitions.deleted_ends.add(partition, epoch);
-            }
             let event = PartitionEvent::Deleted { reason: "the topic was deleted".to_owned() };
             let last = self.last.partition(id, partition.topic_partition().partition);
             let offsets = partition.log().log_start_offset()..partition.log().log_end_offset();

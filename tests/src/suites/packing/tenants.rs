@@ -102,7 +102,10 @@ pub(super) fn upgraded_cluster(run: &mut Run) -> Result<()> {
     let mut site = start(run, "upgraded", "8")?;
     ensure!(!packs(&site, 0)?, "a tenant's batch is packed at level 8");
     let level = site.api(OPERATOR).expect(200, "POST /v1/cluster/level", &Value::Null)?;
-    ensure!(level["current"] == 9 && level["awaits_restore_point"] == false, "{level}");
+    ensure!(
+        level["current"] == level["supported"] && level["awaits_restore_point"] == false,
+        "{level}"
+    );
     ensure!(!packs(&site, 1)?, "the upgrade has changed a bill");
     site.found(1, &["cluster", "restore", "--yes"])?;
     ensure!(!packs(&site, 2)?, "a restore has changed a bill");
