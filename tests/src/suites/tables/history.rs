@@ -48,7 +48,8 @@ pub(super) fn restore(setting: Setting<'_>) -> Result<()> {
     site.has_values("events", &["deleted", "deleted too", "early", "kept", "new"])?;
     site.has_values("state", &["early", "kept", "new"])?;
     site.wait_for("off", |table| table["state"] == "off")?;
-    site.has_values("off", &["early"])?;
+    // It does not follow its topic past the offsets that the restore has skipped.
+    site.table_has_values(&site.table("off")?, &["early"])?;
     let table = site.table("events")?;
     ensure!(table["notes"].to_string().contains("went back"), "{table}");
     let former = former_values(&table)?;

@@ -95,7 +95,11 @@ impl Site {
 
     /// The rows of a decoded table by their offsets, after it has caught up with its topic.
     pub(super) fn rows(&self, engine: &str, topic: &str) -> Result<Vec<Value>> {
-        let table = self.caught_up(topic)?;
+        self.table_has_values(&self.caught_up(topic)?, expected)
+    }
+
+    /// The same for a table as it is now.
+    pub(super) fn table_has_values(&self, table: &Value, expected: &[&str]) -> Result<()> {
         let name = format!("topics.{}", table["name"].as_str().context("no name")?);
         let dump = table_program("check", engine)?.args(["-", engine, &name]);
         let printed = dump.input(self.run(&format!("table connect --for {engine}"))?).output()?;
