@@ -68,7 +68,7 @@ restarts nothing.
 {{- if hasKey $config $name }}{{ fail (printf "config: the chart sets %s itself; remove it" $name) }}{{ end -}}
 {{- end -}}
 {{- $isCluster := ge (int .Values.brokers) 3 -}}
-{{- $defaults := dict "default.replication.factor" (ternary 3 1 $isCluster) "min.insync.replicas" (ternary 2 1 $isCluster) -}}
+{{- $defaults := ternary (dict "default.replication.factor" 3 "min.insync.replicas" 2) (dict) $isCluster -}}
 {{- $_ := set $defaults "schema.registry.listener" (printf "0.0.0.0:%s" (include "strandline.registryPort" .)) -}}
 {{- if $httpPort -}}
 {{- $_ := set $defaults "http.listener" (printf "0.0.0.0:%s" $httpPort) -}}
