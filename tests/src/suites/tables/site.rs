@@ -95,11 +95,7 @@ impl Site {
 
     /// The rows of a decoded table by their offsets, after it has caught up with its topic.
     pub(super) fn rows(&self, engine: &str, topic: &str) -> Result<Vec<Value>> {
-        self.table_has_values(&self.caught_up(topic)?, expected)
-    }
-
-    /// The same for a table as it is now.
-    pub(super) fn table_has_values(&self, table: &Value, expected: &[&str]) -> Result<()> {
+        let table = self.caught_up(topic)?;
         let name = format!("topics.{}", table["name"].as_str().context("no name")?);
         let dump = table_program("check", engine)?.args(["-", engine, &name]);
         let printed = dump.input(self.run(&format!("table connect --for {engine}"))?).output()?;
@@ -157,7 +153,11 @@ impl Site {
 
     /// Checks the values of a raw table, in any order, after it has caught up with its topic.
     pub(super) fn has_values(&self, topic: &str, expected: &[&str]) -> Result<()> {
-        let table = self.caught_up(topic)?;
+        self.table_has_values(&self.caught_up(topic)?, expected)
+    }
+
+    /// The same for a table as it is now.
+    pub(super) fn table_has_values(&self, table: &Value, expected: &[&str]) -> Result<()> {
         let name = format!("topics.{}", table["name"].as_str().context("no name")?);
         let rows = rows_of(&self.run("table connect --for pyiceberg")?, &[name])?.concat();
         let mut found: Vec<_> =
