@@ -1,4 +1,4 @@
-//! Refuses imported records that the retention of their topic is about to delete.
+//! Refuses imported and replayed records that the retention of their topic is about to delete.
 
 use std::time::Duration;
 
@@ -34,6 +34,14 @@ impl Expiry {
         if !has_timestamps {
             return Ok(Self::default());
         }
+        Self::of_topic(client, topic, *allow_expired).await
+    }
+
+    pub(super) async fn of_topic(
+        client: &Client,
+        topic: &str,
+        allows_expired: bool,
+    ) -> Result<Self> {
         let value =
             async |name| topic_value(client, topic, name).await.map(Option::unwrap_or_default);
         let keeps_times = value("message.timestamp.type").await? != "LogAppendTime";
@@ -42,7 +50,7 @@ impl Expiry {
         let ms = value("retention.ms").await?.parse::<u64>().ok().filter(|_| expires);
         Ok(Self {
             retention: ms.map(Duration::from_millis),
-            allows_expired: *allow_expired,
+            allows_expired,
             expired: 0,
             ahead_max_ms,
             replaces_times: !keeps_times,

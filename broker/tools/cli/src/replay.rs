@@ -143,14 +143,7 @@ impl Destination {
             (Some(into), _) => {
                 ensure!(*into != arguments.topic, "a topic cannot be replayed into itself");
                 let from = arguments.topic.as_str();
-                let opened = IntoTopic::open(
-                    client,
-                    request,
-                    partitions,
-                    into,
-                    restart,
-                    &arguments.bootstrap,
-                );
+                let opened = IntoTopic::open(client, request, partitions, into, restart, arguments);
                 let opened = opened.await?;
                 check_same_context(client, from, into).await?;
                 Ok(Self::Topic(Box::new(opened)))

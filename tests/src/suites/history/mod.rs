@@ -108,6 +108,14 @@ fn is_uploaded(broker: &Broker, records: u64) -> Result<bool> {
 fn replay_with_kills(run: &Run, source: &Topic, wire: &mut Wire) -> Result<()> {
     let copy = Topic { name: "copy".to_owned(), ..source.clone() };
     wire.create_topic(&copy.name, PARTITIONS, &CONFIGS)?;
+    wire.create_topic("short-lived", PARTITIONS, &[("retention.ms", "1")])?;
+    let into = ["replay", &source.name, "-b", &source.bootstrap, "--into", "short-lived"];
+    let refused = Broker::command_line()?.args(into).finish()?;
+    ensure!(
+        !refused.is_success() && refused.stderr.contains("--allow-expired"),
+        "{}",
+        refused.all()
+    );
     let replay = |speed: &str| {
         let options = ["-b", &source.bootstrap, "--into", &copy.name, "--speed", speed];
         Ok::<_, anyhow::Error>(Broker::command_line()?.args(["replay", &source.name]).args(options))

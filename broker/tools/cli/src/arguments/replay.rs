@@ -43,6 +43,10 @@ pub(crate) struct Replay {
     /// Admin port of any broker, for schemas [default: found through -b, or 127.0.0.1:9644]
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) admin: Option<String>,
+    /// Also write records that are older than the retention.ms of the topic in --into, although
+    /// retention soon deletes them
+    #[arg(long, requires = "into")]
+    pub(crate) allow_expired: bool,
     /// Start over instead of resuming an interrupted replay
     #[arg(long)]
     pub(crate) restart: bool,

@@ -8,10 +8,12 @@ use anyhow::{Result, ensure};
 use strandline_admin::configs::topic_value;
 use strandline_admin::offsets::committed_with_metadata;
 use strandline_client::{Client, EARLIEST, LATEST, OffsetQuery, Offsets, TransactionalProducer};
+use strandline_protocol::clock::{Clock as _, SystemClock};
 
 use super::part::Part;
 use super::request::Request;
-use crate::arguments::Bootstrap;
+use crate::arguments::Replay;
+use crate::expiry::Expiry;
 use crate::group::{committed, delete};
 use crate::output::note;
 use crate::topic_advice::not_found;
@@ -33,6 +35,9 @@ pub(super) struct IntoTopic {
     done: Offsets,
     /// What is written and not committed.
     written: Offsets,
+    expiry: Expiry,
+    /// The command that changes the configs of the topic.
+    alter: String,
 }
 
 impl IntoTopic {
@@ -42,8 +47,9 @@ impl IntoTopic {
         partitions: &[i32],
         into: &str,
         restart: bool,
-        bootstrap: &Bootstrap,
+        arguments: &Replay,
     ) -> Result<Self> {
+        let Replay { bootstrap, allow_expired, .. } = arguments;
         let (from, count) = (request.topic.clone(), partitions.len());
         let existing = match client.partitions(into).await {
             Ok(existing) => existing,
@@ -86,6 +92,8 @@ impl IntoTopic {
             group,
             done: done.into_iter().map(|(partition, (offset, _))| (partition, offset)).collect(),
             written: Offsets::new(),
+            expiry: Expiry::of_topic(client, into, *allow_expired).await?,
+            alter: format!("strandline topic{} alter {into}", bootstrap.suggested()),
         })
     }
 
@@ -94,6 +102,7 @@ impl IntoTopic {
     }
 
     pub(super) async fn write(&mut self, part: Part) -> Result<()> {
+        self.expiry.check(part.timestamp, SystemClock::default().unix_millis(), &self.alter)?;
         self.producer.send(&self.topic, part.partition, part.to_produce()?).await?;
         self.written.insert((self.from.clone(), part.partition), part.end_offset());
         Ok(())
@@ -124,9 +133,6 @@ async fn warn_of_surprises(client: &Client, into: &str, partitions: &[i32]) -> R
     let value = async |name| topic_value(client, into, name).await;
     if value("message.timestamp.type").await?.is_some_and(|kind| kind == "LogAppendTime") {
         note(format!("warning: {into} replaces the timestamps (message.timestamp.type)"));
-    } else if let Some(millis) = value("retention.ms").await?.and_then(|ms| ms.parse().ok()) {
-        let retention = humantime::format_duration(Duration::from_millis(millis));
-        note(format!("{into} deletes records whose timestamps are over {retention} old"));
     }
     Ok(())
 }
