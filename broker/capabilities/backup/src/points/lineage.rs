@@ -261,12 +261,26 @@ impl LineageCheck {
         stream::iter(checks.collect::<Vec<_>>()).buffered(CONCURRENT_LISTINGS).try_collect().await
     }
 
+    /// Whether a restored cluster has taken the store from this one.
+    pub async fn is_store_restored(&self) -> bool {
+        let backup = self.tier.backup();
+        let Ok(owner) = backup.owner().await else { return false };
+        owner != backup.store_id()
+            && backup.catalog().await.is_ok_and(|it| it.life(owner).is_some())
+    }
+
     /// [`Self::keep_own_history`] after the adoption of a store that another life had, which is
-    /// compared only from then on.
+    /// compared only from then on. `was_restored` is [`Self::is_store_restored`] before it.
     ///
     /// # Errors
     /// If the comparison takes too long, or the store or the metadata fails.
-    pub async fn complete_adoption(&self) -> Result<(), RestoreError> {
+    pub async fn complete_adoption(&self, was_restored: bool) -> Result<(), RestoreError> {
+        if was_restored {
+            // Within one life, a restore would prefer the points and tails of the restored cluster.
+            self.metadata.propose(SetConfigs::store_ahead(true)).await?;
+            self.metadata.try_catch_up().await;
+            return self.keep_own_history().await;
+        }
         match self.tier.wait_for_lineage().await {
             Err(TierError::StoreAhead) => self.keep_own_history().await,
             compared => Ok(compared?),

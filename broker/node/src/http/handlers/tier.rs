@@ -199,12 +199,14 @@ pub(super) async fn footprint(cx: &Session, _: GetFootprint) -> Result<Footprint
 pub(super) async fn adopt(cx: &Session, _: AdoptStore) -> Result<()> {
     let (inventory, store) = (cx.inventory()?, cx.store().ok());
     let failed = |error| Code::Conflict.because(error);
+    let mut was_restored = false;
     if let Some(StoreServices { lineage, .. }) = store {
         Box::pin(lineage.keep_own_history()).await.map_err(failed)?;
+        was_restored = Box::pin(lineage.is_store_restored()).await;
     }
     inventory.adopt().await.map_err(|reason| Code::Conflict.because(reason))?;
     if let Some(StoreServices { lineage, .. }) = store {
-        Box::pin(lineage.complete_adoption()).await.map_err(failed)?;
+        Box::pin(lineage.complete_adoption(was_restored)).await.map_err(failed)?;
     }
     Ok(())
 }
