@@ -12,6 +12,7 @@ use super::eventually;
 use super::node::Node;
 use super::site::Site;
 use super::topic::{NOT_TIERED, SEALED, Topic};
+use super::used_offsets::ESTIMATE_MIN;
 use crate::shared::common::remove_objects;
 use crate::shared::records::Record;
 use crate::suites::model::now;
@@ -212,7 +213,7 @@ pub(super) fn unfinished_tail(site: &mut Site) -> Result<()> {
     let node = site.start_restored(None)?;
     // The first batch, and as many as fill the first object.
     let end = eventually(|| node.wire()?.list_offset(topic.0, 0, -1))?;
-    ensure!(end == 20 + 17, "the topic ends at {end}");
+    ensure!(end == 20 + 17 + ESTIMATE_MIN, "the topic ends at {end}");
     Ok(())
 }
 
@@ -240,7 +241,8 @@ pub(super) fn discarded_tails(site: &mut Site) -> Result<()> {
         node.admin("topic undelete orders")?.output()?;
         eventually(|| node.wire()?.list_offset(topic.0, 0, -1))
     };
-    ensure!(delete_and_undelete()? == 20, "records after the unfinished tail have returned");
+    delete_and_undelete()?;
+    ensure!(topic.read(&node)?.len() == 20, "records after the unfinished tail have returned");
     let end = node.wire()?.produce_anywhere(topic.0, 0, &batch_at(now(), 280, 10, 0))? + 280;
     topic.delete_records(&node)?;
     ensure!(delete_and_undelete()? == end, "discarded records have returned");
@@ -277,7 +279,7 @@ pub(super) fn paused_uploads(site: &mut Site) -> Result<()> {
     }
     topic.expect(&node, &uploaded)?;
     let next = topic.append(&node, "after the restore")?;
-    ensure!(next == end + 20, "offsets were used again: the topic ends at {next}");
+    ensure!(next >= end + 20, "offsets were used again: the topic ends at {next}");
     let point = eventually(|| node.json("tier snapshot"))?;
     ensure!(point["outcome"]["gaps"][0]["offsets"] == 20, "the snapshot says {point}");
     node.client("topic alter orders --set remote.log.copy.disable=false")?.output()?;

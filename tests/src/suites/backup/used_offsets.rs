@@ -10,7 +10,7 @@ use super::site::Site;
 use super::topic::Topic;
 
 /// What a restore skips at least if it does not know where a partition ended.
-const ESTIMATE_MIN: i64 = 100_000;
+pub(super) const ESTIMATE_MIN: i64 = 100_000;
 
 /// The offsets of one batch.
 const BATCH: i64 = 20;
@@ -41,7 +41,7 @@ pub(super) fn read_as(node: &Node, group: &str, count: i64) -> Result<String> {
 fn committed(node: &Node, group: &str) -> Result<i64> {
     let described = node.client(&format!("group describe {group} --output json"))?;
     let rows: Value = serde_json::from_str(&described.output()?)?;
-    rows[0]["committed"].as_i64().with_context(|| format!("{group} has {rows}"))
+    rows["offsets"][0]["committed"].as_i64().with_context(|| format!("{group} has {rows}"))
 }
 
 pub(super) fn after_crash(site: &mut Site) -> Result<()> {

@@ -9,7 +9,7 @@ use strandline_tiering::BackupStore;
 
 use crate::error::RestoreError;
 use crate::points::elections::surviving_end;
-use crate::points::point_reader::Point;
+use crate::points::point_reader::{Point, has_paused_uploads};
 use crate::restore::former_ends::FormerEnd;
 
 /// Partitions that a report names.
@@ -35,22 +35,31 @@ pub(super) fn denials(note: &DeletedTopic, point: &Point, present: &Topology) ->
     add_acls(&returning_denials(former, present, topic))
 }
 
+/// The end of one partition.
+pub(super) struct PartitionEnd {
+    pub(super) former: FormerEnd,
+    /// The store should have the records up to here.
+    pub(super) promised: i64,
+}
+
 /// Where the partitions have ended. Where no leader has reported that, the last `point` still
 /// shows whether tails are lost.
 pub(super) fn ends(
     note: &DeletedTopic,
     former: &FormerTopic,
     point: Option<&Point>,
-) -> Vec<FormerEnd> {
+) -> Vec<PartitionEnd> {
+    let is_paused = has_paused_uploads(&former.configs);
     let end = |(partition, unclean_epoch): (i32, &i32)| {
         let tp = TopicPartition { topic_id: note.topic_id, partition };
         let end = point.and_then(|point| surviving_end(point, tp, *unclean_epoch));
         let in_point = end.filter(|end| end.is_tiered).map_or(0, |end| end.end_offset);
-        match note.positions().map(|_| FormerEnd::of_deleted(note, partition)) {
+        let former = match note.positions().map(|_| FormerEnd::of_deleted(note, partition)) {
             Some(end) if end.is_estimate() => FormerEnd::at_least(end.known.max(in_point)),
             Some(end) => end,
             None => FormerEnd::exactly(in_point),
-        }
+        };
+        PartitionEnd { former, promised: if is_paused { in_point } else { former.known } }
     };
     (0..).zip(&former.unclean_epochs).map(end).collect()
 }

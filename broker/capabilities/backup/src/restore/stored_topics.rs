@@ -560,11 +560,11 @@ impl StoredTopics {
             let ends = deletion::ends(&note, former, point.as_ref());
             // A link copies the lost records again.
             if !deletion::is_linked(former) {
-                target.former_ends.clone_from(&ends);
+                target.former_ends = ends.iter().map(|end| end.former).collect();
             }
             let mut written = self.write(&logs, &sources, target).await?;
             for (log, end) in written.logs.iter_mut().zip(&ends) {
-                log.missing += (end.known - log.stored_end).max(0);
+                log.missing += (end.promised - log.stored_end).max(0);
             }
             admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
             let present = self.metadata.topology();
