@@ -62,6 +62,11 @@ pub(super) fn after_crash(site: &mut Site) -> Result<()> {
     ensure!(end == 2 * BATCH + skipped, "the new records end at {end}");
     let read = node.client(&format!("consume orders --offset {}", 2 * BATCH))?.output()?;
     ensure!(read.lines().count() == 20, "a reader of the lost records gets {read}");
+    // This broker is lost before its first restore point, too.
+    node.destroy()?;
+    let (node, _) = restore(site, None)?;
+    let next = eventually(|| node.wire()?.list_offset(orders.0, 0, LATEST))?;
+    ensure!(next >= end, "offsets from {next} are used again, up to {end}");
     Ok(())
 }
 

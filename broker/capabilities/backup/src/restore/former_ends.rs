@@ -10,7 +10,7 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_metadata::{DeletedTopic, Topic};
 use strandline_protocol::{TopicPartition, Uuid};
-use strandline_tiering::{BackupStore, Catalog, TierError, last_seen_ms};
+use strandline_tiering::{BackupStore, Catalog, TierError};
 
 use crate::error::{RestoreError, is_damage};
 use crate::points::point_reader::Point;
@@ -90,7 +90,7 @@ pub(crate) struct FormerEnds<'a> {
     later: HashMap<TopicPartition, i64>,
     /// Whether the brokers may have had records that they have not uploaded.
     has_crashed: bool,
-    /// The number of restored clusters that have run since, and have left no point.
+    /// The number of restored clusters that may have run since, and have left no point.
     unrecorded_lives: i64,
 }
 
@@ -110,9 +110,8 @@ impl<'a> FormerEnds<'a> {
         let store_id = newest.object.store_id;
         let mut brokers = newest.metadata.topology().brokers.values();
         let have_stopped = brokers.all(|it| catalog.has_stopped(store_id, it.incarnation));
-        // The last of them has not run if no broker has claimed the store since.
-        let has_run = last_seen_ms(backup.store().as_ref()).await?.is_some();
-        let lives = catalog.lives_after(store_id).saturating_sub(usize::from(!has_run));
+        // A restored broker serves clients before it has left a trace in the store.
+        let lives = catalog.lives_after(store_id);
 
         let period_ms = i64::try_from(LOSS_PERIOD.as_millis()).unwrap_or(i64::MAX);
         let mut points: Vec<_> = catalog.points_of(store_id).collect();
