@@ -62,8 +62,7 @@ fn groups_of_both_kinds_get_their_offsets_back() {
 #[test]
 fn only_the_last_leader_reports_an_end() {
     let mut metadata = cluster();
-    fence(&mut metadata, 1);
-    come_back(&mut metadata, 1);
+    apply(&mut metadata, RaiseLeaderEpoch { topic_id: TOPIC, leader_epoch: 5 });
     let last = partition(&metadata).leader_epoch;
     delete(&mut metadata);
     for (leader_epoch, expected) in [(last - 1, -1), (last, 110)] {

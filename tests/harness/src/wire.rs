@@ -675,10 +675,11 @@ pub struct Batch<'a> {
 }
 
 impl Batch<'_> {
-    /// One past the offset of its last record.
+    /// One past its last offset, which may have no record.
     #[must_use]
     pub fn end_offset(&self) -> i64 {
-        self.base_offset + i64::from(self.count)
+        let last_offset_delta = i32::from_be_bytes(self.bytes[23..27].try_into().expect("four"));
+        self.base_offset + i64::from(last_offset_delta) + 1
     }
 }
 

@@ -94,7 +94,8 @@ fn restore(cluster: &mut Cluster, data: &Path, log: &mut Log) -> Result<()> {
     let mut broker = BrokerOptions::new(data).tier(store).allow_warnings().start()?;
     let mut wire = Wire::connect(broker.bootstrap())?;
     compare(&mut wire, log)?;
-    produce(&mut wire, log)?;
+    // The restore cannot know that the power cut has lost nothing.
+    produce_after_gap(&mut wire, log, 100_000)?;
     compare(&mut wire, log)?;
     broker.stop()?;
     broker.check_diagnostics()
@@ -133,10 +134,18 @@ fn set_configs(cluster: &Cluster, configs: &[&str]) -> Result<()> {
 
 /// Writes one megabyte with `acks=all`.
 fn produce(wire: &mut Wire, log: &mut Log) -> Result<()> {
+    produce_after_gap(wire, log, 0)
+}
+
+/// `skipped` offsets of the partition have no records.
+fn produce_after_gap(wire: &mut Wire, log: &mut Log, skipped: usize) -> Result<()> {
     for _ in 0..50 {
         let batch = batch(RECORDS_PER_BATCH, 1_000, u64::try_from(log.len())?);
         let offset = wire.produce_anywhere(TOPIC, 0, &batch)?;
-        ensure!(offset == i64::try_from(log.len() * RECORDS_PER_BATCH)?, "written at {offset}");
+        ensure!(
+            offset == i64::try_from(log.len() * RECORDS_PER_BATCH + skipped)?,
+            "written at {offset}"
+        );
         log.push((offset, content_hash(&batch)));
     }
     Ok(())
@@ -149,7 +158,7 @@ fn compare(wire: &mut Wire, log: &Log) -> Result<()> {
         let fetched = wire.fetch(TOPIC, 0, next, 1 << 20)?;
         ensure!(fetched.error == 0, "error {} at offset {next}", fetched.error);
         for batch in batches(&fetched.records) {
-            found.push((batch.base_offset, content_hash(batch.bytes)));
+            found.extend((batch.count > 0).then(|| (batch.base_offset, content_hash(batch.bytes))));
             next = batch.end_offset();
         }
         Ok(next >= end)

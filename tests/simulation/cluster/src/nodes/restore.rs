@@ -25,6 +25,11 @@ impl Cluster {
     }
 
     pub(super) fn restore(&mut self, owed: &Ledger) {
+        self.restore_then(owed, |_| {});
+    }
+
+    /// Calls `then` as soon as the restored brokers serve, before the logs are compared.
+    pub(super) fn restore_then(&mut self, owed: &Ledger, then: impl FnOnce(&mut Self)) {
         self.stop_clients();
         for node in self.nodes() {
             self.inject(Fault::PowerCut(node), Duration::ZERO);
@@ -39,6 +44,7 @@ impl Cluster {
             return;
         }
         self.expect("the restored brokers serve", HEALING_TIMEOUT, Self::is_healthy);
+        then(self);
         self.product.clients.ledger.lock().restore_commits(owed);
         let mut owed = Some(owed);
         self.compare_logs(|ledger, seen| {

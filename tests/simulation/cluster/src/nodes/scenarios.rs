@@ -314,9 +314,11 @@ fn restored_move() {
     let mut cluster = healthy(3);
     cluster.run_for(seconds(5));
     let Some(owed) = cluster.create_restore_point() else { return fail("no restore point") };
-    cluster.restore(&owed);
+    cluster.restore_then(&owed, |cluster| {
+        let leader = cluster.first_leader();
+        cluster.inject(Fault::BlockedPort(leader, leader + 2), UNTIL_HEALED);
+    });
     let leader = cluster.first_leader();
-    cluster.inject(Fault::BlockedPort(leader, leader + 2), UNTIL_HEALED);
     cluster.run_for(write_timeout(&cluster.product.clients.plan) + seconds(20));
     cluster.await_topology("the move still waits", seconds(1), |topology| {
         registration(topology, ("events", 0)).is_some_and(|it| it.reassignment.is_some())
