@@ -7,7 +7,6 @@ use std::time::Duration;
 use strandline_client::Fetched;
 use strandline_reference::{Log, Mismatch, Outcome, Read, Record, SeenLog};
 
-use super::clients::transactions::IDS;
 use super::key_order::{KeyOrder, OrderedGroup};
 use super::plan::{Place, Plan};
 use crate::cluster::CLOCK_ERROR_MAX_MS;
@@ -58,6 +57,8 @@ impl Partition {
 pub(super) struct Commits {
     pub(super) sent: BTreeSet<i64>,
     pub(super) highest_acknowledged: Option<i64>,
+    /// Until a restored log is known: the offsets that were seen although nobody has sent them.
+    pub(super) moved: Option<BTreeSet<i64>>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -328,10 +329,15 @@ impl Ledger {
             partition.delivered.split_off(&found_end);
             partition.accepted.clear();
             partition.order.restore(found_end);
-            // A group that has read everything moves to the end, which the abort markers follow.
-            let ends = (0..).take(IDS.len() + 1).map(|markers| uncommitted.end - markers);
-            let groups = self.commits.iter_mut().filter(|((_, other), _)| other == place);
-            groups.for_each(|(_, commits)| commits.sent.extend(ends.clone()));
+            // A group that has read everything moves past the offsets that the restore has skipped.
+            for (key, commits) in self.commits.iter_mut().filter(|(key, _)| key.1 == *place) {
+                for offset in commits.moved.take().unwrap_or_default() {
+                    if !(found_end..=uncommitted.end).contains(&offset) {
+                        fail(format_args!("a restore has moved {key:?} to {offset}"));
+                    }
+                    commits.sent.insert(offset);
+                }
+            }
         }
     }
 
@@ -341,6 +347,7 @@ impl Ledger {
         for (key, commits) in &mut self.commits {
             commits.highest_acknowledged =
                 owed.commits.get(key).and_then(|it| it.highest_acknowledged);
+            commits.moved = Some(BTreeSet::new());
         }
     }
 

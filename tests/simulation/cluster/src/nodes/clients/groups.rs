@@ -93,8 +93,12 @@ pub(super) async fn check_offsets(clients: &Clients, session: &Session) -> Resul
         let found = session.committed(group).await?;
         for ((_, place), commits) in before.iter().filter(|(key, _)| key.0 == group) {
             let offset = found.get(&place.1).map(|(offset, _)| *offset);
-            let was_sent =
-                |offset| clients.ledger.lock().commits[&(group, *place)].sent.contains(&offset);
+            let was_sent = |offset| {
+                let mut ledger = clients.ledger.lock();
+                let commits = ledger.commits.entry((group, *place)).or_default();
+                commits.sent.contains(&offset)
+                    || commits.moved.as_mut().map(|moved| moved.insert(offset)).is_some()
+            };
             if offset < commits.highest_acknowledged || !offset.is_none_or(was_sent) {
                 let expected = commits.highest_acknowledged;
                 fail(format_args!("group {group} has {offset:?} in {place:?}, after {expected:?}"));

@@ -6,7 +6,7 @@ mod producers;
 pub(super) mod readers;
 mod shares;
 mod sockets;
-pub(super) mod transactions;
+mod transactions;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

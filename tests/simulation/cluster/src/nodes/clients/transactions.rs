@@ -21,7 +21,7 @@ use crate::nodes::plan::Place;
 use crate::simulator::random::{self, millis, one_in, pick};
 
 /// Each is also the group of its offsets, whose metadata is the number of their transaction.
-pub(in crate::nodes) const IDS: [&str; 2] = ["writer-a", "writer-b"];
+pub(super) const IDS: [&str; 2] = ["writer-a", "writer-b"];
 
 const ATTEMPTS_MAX: u32 = 15;
 
