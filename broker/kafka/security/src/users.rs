@@ -116,13 +116,16 @@ impl Users {
         self.metadata.catch_up().await?;
         let of_user = self.metadata.topology().credentials.of_user(user).cloned();
         // A credential that was set by itself may still have an older password.
-        let older = of_user.iter().flat_map(|of| of.iter()).filter(|(_, of)| of.is_superseded);
+        let older =
+            of_user.iter().flat_map(|all| all.iter()).filter(|(_, stored)| stored.is_superseded);
         let hashes = older.filter_map(|(code, _)| ScramHash::from_code(*code));
         let hashes = hashes.chain([self.hash_of(user)]);
         let all: Vec<_> =
             hashes.map(|hash| (hash, self.passwords(user, hash).0.credential)).collect();
         let compare = move || {
-            all.iter().all(|(hash, of)| of.is_same(&of.for_password(*hash, password.reveal())))
+            all.iter().all(|(hash, stored)| {
+                stored.is_same(&stored.for_password(*hash, password.reveal()))
+            })
         };
         self.hash_new_password(tenant, compare).await
     }
@@ -151,7 +154,8 @@ impl Users {
     /// exist, or has none for this hash function: something that looks like it and no password has.
     pub(super) fn passwords(&self, user: &str, hash: ScramHash) -> (Password, Option<Password>) {
         let topology = self.metadata.topology();
-        if let Some(found) = topology.credentials.of_user(user).and_then(|of| of.get(&hash.code()))
+        if let Some(found) =
+            topology.credentials.of_user(user).and_then(|all| all.get(&hash.code()))
         {
             let former = found.former.as_ref().filter(|of| of.until_ms > self.clock.unix_millis());
             let former = former.map(|former| Password {
@@ -204,8 +208,8 @@ impl Users {
     /// A value that identifies the newest password of `user`; empty if there is none.
     pub fn password_keys(&self, user: &str) -> Vec<u8> {
         let topology = self.metadata.topology();
-        let found = topology.credentials.of_user(user).and_then(|of| newest(of));
-        found.map(|(_, of)| keys(NEWEST, &of.stored_key)).unwrap_or_default()
+        let found = topology.credentials.of_user(user).and_then(|all| newest(all));
+        found.map(|(_, stored)| keys(NEWEST, &stored.stored_key)).unwrap_or_default()
     }
 
     /// Whether a login at which the password had these keys is still valid. One with SCRAM depends
@@ -220,14 +224,16 @@ impl Users {
         let Some((code, key)) = proved.split_first() else {
             return if of_user.is_none() { Validity::Current } else { Validity::Revoked };
         };
-        let credential = of_user.and_then(|of| match code.cast_signed() {
-            NEWEST => newest(of).map(|(_, credential)| credential),
-            code => of.get(&code),
+        let credential = of_user.and_then(|all| match code.cast_signed() {
+            NEWEST => newest(all).map(|(_, credential)| credential),
+            code => all.get(&code),
         });
-        if credential.is_some_and(|of| of.stored_key == key) {
+        if credential.is_some_and(|stored| stored.stored_key == key) {
             return Validity::Current;
         }
-        let former = credential.and_then(|of| of.former.as_ref()).filter(|of| of.stored_key == key);
+        let former = credential
+            .and_then(|stored| stored.former.as_ref())
+            .filter(|old| old.stored_key == key);
         let left = former.map_or(0, |of| of.until_ms.saturating_sub(self.clock.unix_millis()));
         match u64::try_from(left) {
             Ok(left @ 1..) => Validity::For(Duration::from_millis(left)),
