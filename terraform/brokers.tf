@@ -41,6 +41,12 @@ locals {
   # Without their comments, because user data is limited to 16 KB, and settings may hold certificates.
   scripts = { for name in ["disk.sh", "setup.sh"] : name => replace(file("${path.module}/${name}"), "/(?m)^ *#( .*)?\n/", "") }
 
+  # A single broker sets neither, so that its topics gain replicas when the cluster grows.
+  replica_settings = {
+    for name, value in { "default.replication.factor" = local.replicas, "min.insync.replicas" = 2 } : name => tostring(value)
+    if local.replicas > 1
+  }
+
   # Without TLS, the port answers only under the names that it knows.
   http_settings = {
     for name, value in {
@@ -59,16 +65,14 @@ locals {
   }
 
   settings = merge({
-    "cluster.listener"           = ":9192"
-    "cluster.join"               = "${local.store}/cluster?region=${data.aws_region.current.region}"
-    "tier.url"                   = "${local.store}/tier?region=${data.aws_region.current.region}"
-    "tier.default.enable"        = "true"
-    "default.replication.factor" = tostring(local.replicas)
-    "min.insync.replicas"        = tostring(local.replicas > 1 ? 2 : 1)
-    "admin.listener"             = "0.0.0.0:9644"
-    "schema.registry.listener"   = "0.0.0.0:8081"
-    "replica.selector.class"     = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
-  }, local.replication_settings, local.http_settings, local.monitoring_settings, var.settings)
+    "cluster.listener"         = ":9192"
+    "cluster.join"             = "${local.store}/cluster?region=${data.aws_region.current.region}"
+    "tier.url"                 = "${local.store}/tier?region=${data.aws_region.current.region}"
+    "tier.default.enable"      = "true"
+    "admin.listener"           = "0.0.0.0:9644"
+    "schema.registry.listener" = "0.0.0.0:8081"
+    "replica.selector.class"   = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+  }, local.replica_settings, local.replication_settings, local.http_settings, local.monitoring_settings, var.settings)
 }
 
 resource "aws_instance" "broker" {
