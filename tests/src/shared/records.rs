@@ -9,6 +9,9 @@ use strandline_client::{Client, EARLIEST, LATEST};
 /// Longest wait for the next batch.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A fetch at a gap at the end of a log takes this long.
+const FETCH_WAIT: Duration = Duration::from_millis(100);
+
 const FETCH_BYTES: i32 = 4 << 20;
 
 /// Kafka's `isolation.level`.
@@ -55,7 +58,7 @@ pub(crate) async fn read_counting(
                 client.fetch_committed(topic, partition, next, FETCH_BYTES).await?
             }
             Isolation::ReadUncommitted => {
-                client.fetch(topic, partition, next, Duration::from_secs(1), FETCH_BYTES).await?
+                client.fetch(topic, partition, next, FETCH_WAIT, FETCH_BYTES).await?
             }
         };
         *received += fetched.records.len() as u64;

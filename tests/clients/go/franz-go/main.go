@@ -6,10 +6,12 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"math"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -139,6 +141,16 @@ func listed(list func() (kadm.ListedOffsets, error)) (offsets kadm.ListedOffsets
 	return offsets
 }
 
+// lastGaps collects the partitions that end in offsets without records, as after a restore. The library has no
+// other way to tell that it has passed them. The broker sends an empty batch only if no records follow.
+type lastGaps struct{ partitions sync.Map }
+
+func (gaps *lastGaps) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, partition int32, batch kgo.FetchBatchMetrics) {
+	if batch.NumRecords == 0 {
+		gaps.partitions.Store(partition, true)
+	}
+}
+
 func consumeAssigned(options records.Options, out *bufio.Writer) {
 	ctx := context.Background()
 	admin := newClient(options, kgo.SeedBrokers(options.Bootstrap...), kgo.ClientID("franz-go"))
@@ -168,13 +180,23 @@ func consumeAssigned(options records.Options, out *bufio.Writer) {
 		}
 	})
 	admin.Close()
+	var gaps lastGaps
 	client := newClient(options,
 		kgo.SeedBrokers(options.Bootstrap...), kgo.ClientID("franz-go"), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{options.Topic: places}),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{options.Topic: places}), kgo.WithHooks(&gaps),
 	)
 	for len(left) > 0 {
-		fetches := client.PollFetches(ctx)
-		records.Must(fetches.Err())
+		// The hook runs only after the records before a gap were polled, so this comes first.
+		gaps.partitions.Range(func(partition, _ any) bool {
+			delete(left, partition.(int32))
+			return true
+		})
+		polling, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		fetches := client.PollFetches(polling)
+		cancel()
+		if err := fetches.Err(); !errors.Is(err, context.DeadlineExceeded) {
+			records.Must(err)
+		}
 		fetches.EachRecord(func(message *kgo.Record) {
 			if end, wanted := left[message.Partition]; wanted {
 				show(out, message)

@@ -11,11 +11,11 @@ use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
-use super::{CONFIGS, PARTITIONS, TIMEOUT, broker, fails, read, restore, strandline, topic};
+use super::{
+    CONFIGS, LATEST, PARTITIONS, TIMEOUT, broker, fails, read, restore, strandline, topic,
+};
 use crate::suite::Run;
 use crate::suites::eos::Contents;
-
-const LATEST: i64 = -1;
 
 /// `ListOffsets`: the last offset in the object store.
 const LATEST_TIERED: i64 = -5;

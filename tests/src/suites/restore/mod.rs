@@ -11,7 +11,6 @@ mod moving;
 mod replica;
 mod stored_topics;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -29,7 +28,7 @@ use strandline_harness::wire::Wire;
 
 use self::replica::Replica;
 use self::stored_topics::StoredTopics;
-use super::eos::{Contents, by_partition, compare, ends, wait_for_copy};
+use super::eos::{Contents, by_partition, compare};
 use crate::shared::common::with_arguments as strandline;
 use crate::shared::witnesses::pause;
 use crate::suite::{Class, Need, Run, Suite, When};
@@ -46,6 +45,8 @@ pub(crate) const SUITE: Suite = Suite {
 };
 
 const PARTITIONS: i32 = 6;
+
+const LATEST: i64 = -1;
 
 /// Segments go to the store all the time, so that a restore finds records in them and in tail objects.
 const CONFIGS: [(&str, &str); 2] = [("retention.ms", "-1"), ("tier.seal.max.age", "1000")];
@@ -208,14 +209,14 @@ fn destroy_and_restore(run: &Run, minio: &Minio, round: u32, random: &mut SmallR
     check_stored(&input, &stored).with_context(|| format!("the restore said:\n{said}"))?;
     let (part, whole) = if goes_back { (&input, &followed) } else { (&followed, &input) };
     check_prefix(part, whole).context("what the replica had, and what is restored")?;
-    let committed = Wire::connect(&from.bootstrap)?.committed_offsets(&to.name, &from.name)?;
-    compare(&copied(&input, &committed)?, &to).context("the copy")?;
+    compare(&copied(&input, &from, &to.name)?, &to).context("the copy")?;
 
     let copier = Client::FranzGo.copy_together(&from, &to.name, "second", 2, "consumer")?;
-    wait_for_copy(&to.name, &from, &ends(&input), || copier.diagnostics())?;
+    wait_until("all is copied", TIMEOUT, || Ok(copied(&input, &from, &to.name)? == input))
+        .with_context(|| copier.diagnostics())?;
     copier.end()?;
     compare(&input, &to).context("the rest of the copy")?;
-    replica.check_restored(&input).context("the replica of the restored cluster")?;
+    replica.check_restored(&broker, &input).context("the replica of the restored cluster")?;
     topics.check(&broker, &input, random)?;
     broker.stop()?;
     broker.check_diagnostics()?;
@@ -240,17 +241,20 @@ fn check_stored(input: &Contents, stored: &[(u64, i32, i64)]) -> Result<()> {
 }
 
 /// What the offsets of the group say that it has copied.
-fn copied(input: &Contents, committed: &BTreeMap<i32, i64>) -> Result<Contents> {
+fn copied(input: &Contents, from: &Topic, group: &str) -> Result<Contents> {
+    let mut wire = Wire::connect(&from.bootstrap)?;
     let mut copied = Contents::new();
-    for (partition, offset) in committed.iter().filter(|(_, offset)| **offset > 0) {
-        let records = input.get(partition).context("a committed partition is empty")?;
-        let count = usize::try_from(*offset)?;
+    for (partition, offset) in wire.committed_offsets(group, &from.name)? {
+        let records = input.get(&partition).map_or(&[][..], Vec::as_slice);
+        // The restore moves a group that has read all records past the offsets that it skips.
+        let is_at_end = offset == wire.list_offset(&from.name, partition, LATEST)?;
+        let count = if is_at_end { records.len() } else { usize::try_from(offset)? };
         ensure!(
             count <= records.len(),
             "the group is at {offset} of partition {partition}, which has {} records",
             records.len()
         );
-        copied.insert(*partition, records[..count].to_vec());
+        copied.extend((count > 0).then(|| (partition, records[..count].to_vec())));
     }
     Ok(copied)
 }

@@ -8,10 +8,8 @@ use strandline_harness::minio::Minio;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
-use super::{TIMEOUT, broker, check_stored, fails, read, strandline, topic};
-use crate::suites::eos::{Contents, compare, ends};
-
-const LATEST: i64 = -1;
+use super::{LATEST, TIMEOUT, broker, check_stored, fails, read, strandline, topic};
+use crate::suites::eos::{Contents, compare};
 
 const REFUSAL: &str = "read-only replica";
 
@@ -71,11 +69,12 @@ impl Replica {
     }
 
     /// It goes on with the restored history, which may be shorter, and with the transactions that have copied all of it.
-    pub(super) fn check_restored(&mut self, input: &Contents) -> Result<()> {
-        let wanted = ends(input);
-        self.wait_for("input", |partition, end| {
-            wanted.get(&partition).copied().unwrap_or(0) == end
-        })?;
+    pub(super) fn check_restored(&mut self, restored: &Broker, input: &Contents) -> Result<()> {
+        let mut wire = Wire::connect(restored.bootstrap())?;
+        let ends =
+            (0..super::PARTITIONS).map(|it| Ok((it, wire.list_offset("input", it, LATEST)?)));
+        let wanted = ends.collect::<Result<Vec<_>>>()?;
+        self.wait_for("input", |partition, end| wanted.contains(&(partition, end)))?;
         ensure!(read(&topic(self.0.bootstrap(), "input"))? == *input, "it has other records");
         let mut last = Ok(());
         let copied = wait_until("the replica has the whole copy", TIMEOUT, || {

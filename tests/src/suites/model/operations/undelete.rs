@@ -11,6 +11,7 @@ use super::delete::delete;
 use super::delete_records::{allows_deletion, delete_each};
 use super::produce::write_some;
 use super::table::{has_table, is_upsert, row_ids};
+use super::transact::decide_all;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::{Log, Mismatch, Topic};
 use crate::suites::model::world::{World, persist, pick};
@@ -35,7 +36,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         delete(world, &name)?;
     }
     match pick(random, candidates(world)) {
-        Some((name, deleted)) => undelete(world, &name, deleted),
+        Some((name, deleted)) => undelete(world, random, &name, deleted),
         None => Ok(Done::NotApplicable),
     }
 }
@@ -56,7 +57,7 @@ fn run_with_table(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let Some((_, deleted)) = candidates(world).into_iter().find(|(other, _)| *other == name) else {
         return Ok(Done::NotApplicable);
     };
-    let done = undelete(world, &name, deleted)?;
+    let done = undelete(world, random, &name, deleted)?;
     if done == Done::Yes {
         let lost = &before - &persist(|| row_ids(world, &name))?;
         Mismatch::unless_equal("an undelete removes rows", &name, &BTreeSet::new(), &lost)?;
@@ -64,7 +65,14 @@ fn run_with_table(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     Ok(done)
 }
 
-fn undelete(world: &mut World, name: &str, (topic, time): (Topic, i64)) -> Result<Done> {
+fn undelete(
+    world: &mut World,
+    random: &mut SmallRng,
+    name: &str,
+    (topic, time): (Topic, i64),
+) -> Result<Done> {
+    // The undelete would abort those that have records in its topic.
+    decide_all(world, random)?;
     if !create_from_store(world, &format!("topic undelete {name}"), name, Some(time))? {
         return Ok(Done::NotApplicable);
     }

@@ -20,8 +20,9 @@ const FETCH_BY_NAME: i16 = 12;
 /// So small that fetches begin in the middle of segments and transactions.
 const FETCH_BYTES: i32 = 4096;
 
-/// A fetch only waits for the store: the records that it asks for exist.
-const FETCH_WAIT_MS: i32 = 5_000;
+/// A fetch of skipped offsets at the end of a log takes its whole wait, so the first one is short.
+/// The second one waits for the store: the offsets that it asks for exist.
+const FETCH_WAITS_MS: [i32; 2] = [20, 5_000];
 
 impl Session {
     pub(crate) fn read_log(&self, topic: &str, partition: i32) -> Result<SeenLog> {
@@ -42,7 +43,7 @@ impl Session {
     pub(crate) fn may_read(&self, topic: &str) -> Result<bool> {
         // Rights are checked before anything else, so any broker and any offset will do.
         let request = fetch_request(topic, 0, i64::MAX, Isolation::ReadUncommitted);
-        let code = self.fetch(To::Any, &FetchRequest { max_wait_ms: 0, ..request })?.error_code;
+        let code = self.fetch(To::Any, &request)?.error_code;
         if code == ErrorCode::TopicAuthorizationFailed.code() {
             return Ok(false);
         }
@@ -59,7 +60,14 @@ impl Session {
         let (mut records, mut next) = (Vec::new(), start);
         while next < end {
             let request = fetch_request(topic, partition, next, isolation);
-            let fetched = self.fetch(To::Leader(topic, partition), &request)?;
+            let fetch = |max_wait_ms| {
+                let request = FetchRequest { max_wait_ms, ..request.clone() };
+                self.fetch(To::Leader(topic, partition), &request)
+            };
+            let mut fetched = fetch(FETCH_WAITS_MS[0])?;
+            if fetched.error_code == 0 && fetched.records.as_ref().is_none_or(|it| it.is_empty()) {
+                fetched = fetch(FETCH_WAITS_MS[1])?;
+            }
             // Consumers do not retry this error.
             if fetched.error_code == ErrorCode::CorruptMessage.code() {
                 return Err(Mismatch::wrong("records are damaged", format!("at {next}")).into());
@@ -111,7 +119,7 @@ fn fetch_request(topic: &str, partition: i32, offset: i64, isolation: Isolation)
     FetchRequest {
         isolation_level: (isolation == Isolation::ReadCommitted).into(),
         replica_id: -1,
-        max_wait_ms: FETCH_WAIT_MS,
+        max_wait_ms: 0,
         min_bytes: 1,
         max_bytes: FETCH_BYTES,
         session_epoch: -1,
