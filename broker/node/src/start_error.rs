@@ -24,6 +24,9 @@ pub enum StartError {
     /// The data directory is that of a read-only replica and this is none, or the other way round.
     #[error("{0}")]
     Role(String),
+    /// A restored broker would delete by default what its former cluster kept.
+    #[error("{0}")]
+    Retention(String),
     /// The audit log cannot be opened.
     #[error("cannot open the audit log (audit.file)")]
     Audit(#[source] std::io::Error),

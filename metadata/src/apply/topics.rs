@@ -236,11 +236,6 @@ impl Image {
         }
         let created = self.create_topic(index, topic)?;
         self.tables.change_deleted(|topics| topics.remove(&topic_id));
-        // A clone grows like its original. An undeleted topic has kept its own target.
-        let original = origins.first().filter(|_| note.former.is_none());
-        if let Some(target) = original.and_then(|id| self.topology.growth_target(id)) {
-            self.topology.set_growth_target(topic_id, target);
-        }
         self.topology.clones.extend(origins.iter().map(|origin| (*origin, topic_id)));
         let topic = self.topology.topics.get_mut(&topic_id).expect("it was just created");
         let topic = Arc::make_mut(topic);

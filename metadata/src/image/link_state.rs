@@ -134,10 +134,21 @@ impl Topology {
     }
 }
 
+impl super::FormerTopic {
+    /// The link that writes the topic again after its undelete.
+    pub fn active_link(&self) -> Option<&str> {
+        link_in(&self.configs)
+    }
+}
+
+fn link_in(configs: &std::collections::BTreeMap<String, String>) -> Option<&str> {
+    configs.get(LINK_NAME).map(String::as_str).filter(|link| !link.is_empty())
+}
+
 impl Topic {
     /// The link that still writes to the topic. Producers are rejected while there is one.
     pub fn active_link(&self) -> Option<&str> {
-        self.configs.get(LINK_NAME).map(String::as_str).filter(|link| !link.is_empty())
+        link_in(&self.configs)
     }
 
     /// The state of the topic; `None` if it was never linked.

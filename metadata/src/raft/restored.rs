@@ -85,9 +85,11 @@ pub struct RestoredOffsets {
 }
 
 impl RestoredOffsets {
-    /// Where a group continues that was at `offset`. One that has read all records has no lag.
+    /// Where a group continues that was at `offset`. One that has no record left to read has no
+    /// lag, and is not out of range either.
     pub fn position(&self, offset: i64) -> i64 {
-        if offset >= self.records_end { self.end } else { offset }
+        let is_lost = !self.is_tiered && self.start >= self.records_end;
+        if is_lost || offset >= self.records_end { self.end } else { offset }
     }
 
     fn moves(&self, offset: i64) -> bool {

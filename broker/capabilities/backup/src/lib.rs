@@ -46,6 +46,7 @@ pub use restore::copy_guard::CopyGuard;
 pub use restore::read_only::{
     FollowedManifests, ReadOnlyOptions, ReadOnlyReplica, check_directory,
 };
+pub use restore::retention_guard::check_restored_retention;
 pub use restore::stored_topics::{
     StoredTopic, StoredTopicError, StoredTopics, StoredTopicsOptions, TopicName, undo_period,
 };

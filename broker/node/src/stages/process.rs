@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_backup::{CopyGuard, UNFINISHED, check_directory};
+use strandline_backup::{CopyGuard, UNFINISHED, check_directory, check_restored_retention};
 use strandline_metrics::Metrics;
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_resources::{MemoryBudget, PoolName};
@@ -127,5 +127,6 @@ pub(crate) fn prepare_directory(settings: &Settings) -> Result<(), StartError> {
     std::fs::write(&probe, b"").map_err(failed)?;
     std::fs::remove_file(&probe).map_err(failed)?;
     check_directory(dir, settings.get(&TIER_READ_ONLY)).map_err(StartError::Role)?;
+    check_restored_retention(settings).map_err(StartError::Retention)?;
     CopyGuard::new(settings).check_first_start(dir).map_err(StartError::Security)
 }

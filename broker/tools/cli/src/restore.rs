@@ -446,8 +446,8 @@ fn report_retention(former: Option<&[FormerSetting]>) {
                  cluster config --unset {name}`."
             ),
             false => format!(
-                "The former cluster had {name}={value}, and this broker has less. To keep as much, \
-                 add it to the configuration before you start the broker."
+                "The former cluster had {name}={value}, and this broker has less. The broker starts \
+                 only once its configuration has that setting."
             ),
         });
     }

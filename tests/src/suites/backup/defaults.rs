@@ -44,7 +44,7 @@ pub(super) fn replicas(site: &mut Site) -> Result<()> {
     // Neither waits for brokers that may never come.
     own.write(&nodes[0], "alone")?;
     early.write(&nodes[0], "alone")?;
-    nodes[0].snapshot()?;
+    let at = nodes[0].snapshot()?;
     nodes[0].admin("topic clone early clone")?.output()?;
 
     grow(site, &mut nodes)?;
@@ -54,6 +54,17 @@ pub(super) fn replicas(site: &mut Site) -> Result<()> {
         topic.wait_for_replicas(&nodes)?;
         wait_for_min_isr(&nodes[0], topic)?;
     }
+    nodes[0].admin(&format!("topic clone early as-it-was --at {at}"))?.output()?;
+    Topic("as-it-was").wait_for_replicas(&nodes)?;
+    wait_for_min_isr(&nodes[0], Topic("as-it-was"))?;
+    let file = site.dir.join("resources.yaml");
+    let names = ["early", "own", "single", "clone", "late", "as-it-was"];
+    std::fs::write(
+        &file,
+        json!({ "topics": Value::from_iter(names.map(|it| (it, json!({})))) }).to_string(),
+    )?;
+    nodes[0].admin("apply --prune --yes --file")?.arg(file).output()?;
+    wait_for_min_isr(&nodes[0], late)?;
     own.wait_for_replicas(&nodes)?;
     ensure!(own_config(&nodes[0], own.0, MIN_ISR)?.as_deref() == Some("3"));
     single.wait_for_replicas(&nodes[..1])?;

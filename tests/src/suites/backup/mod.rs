@@ -15,6 +15,7 @@ mod promises;
 mod remedies;
 mod site;
 mod topic;
+mod undeletes;
 mod used_offsets;
 
 use std::time::{Duration, Instant};
@@ -81,6 +82,11 @@ const CHECKS: &[(&str, Check)] = &[
         used_offsets::after_clean_stop,
     ),
     ("offsets: none is skipped after all brokers have stopped", used_offsets::cluster_stop),
+    ("offsets: a group of an untiered topic resumes at its end", used_offsets::untiered),
+    ("undelete: --at takes the topic that had the name", undeletes::namesakes),
+    ("undelete: no transaction is half committed unnoticed", undeletes::transactions),
+    ("undelete: a restored cluster skips what a lost undelete used", undeletes::after_restore),
+    ("a restored broker needs the former retention of offsets", promises::static_retention),
     ("gaps: a deletion outlasts a short outage of the store", gaps::short_outage),
     ("gaps: a paused topic stays tiered in a restored cluster", gaps::resumed),
     ("gaps: a restore reports lost tails of a paused topic", gaps::paused),

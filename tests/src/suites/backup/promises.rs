@@ -288,3 +288,24 @@ pub(super) fn paused_uploads(site: &mut Site) -> Result<()> {
     node.destroy()?;
     topic.expect(&site.start_restored(None)?, &all)
 }
+
+/// A cluster cannot take this setting from its metadata, so the operator has to decide on it.
+pub(super) fn static_retention(site: &mut Site) -> Result<()> {
+    const NAME: &str = "offsets.retention.minutes";
+    let mut node = site.node()?;
+    let set = |node: &super::node::Node, minutes: u32| {
+        let config = std::fs::read_to_string(node.config())?;
+        std::fs::write(node.config(), format!("{config}{NAME:?} = \"{minutes}\"\n"))
+    };
+    set(&node, 100_000)?;
+    node.start()?;
+    let orders = Topic::create(&node, "orders", &[])?;
+    let records = orders.write(&node, "kept")?;
+    node.snapshot()?;
+    node.destroy()?;
+    let mut node = site.restore(None)?;
+    node.start_in_vain(&format!("{NAME}=100000"))?;
+    set(&node, 60)?;
+    node.start()?;
+    orders.expect(&node, &records)
+}

@@ -7,7 +7,7 @@ use strandline_client::LATEST;
 use super::eventually;
 use super::node::Node;
 use super::site::Site;
-use super::topic::Topic;
+use super::topic::{NOT_TIERED, Topic};
 
 /// What a restore skips at least if it does not know where a partition ended.
 pub(super) const ESTIMATE_MIN: i64 = 100_000;
@@ -16,7 +16,7 @@ pub(super) const ESTIMATE_MIN: i64 = 100_000;
 const BATCH: i64 = 20;
 
 /// Starts a broker that uploads only when it is asked to, or stops.
-fn start(site: &mut Site) -> Result<(Node, Topic)> {
+pub(super) fn start(site: &mut Site) -> Result<(Node, Topic)> {
     site.set("tier.tail.interval", "3600000");
     let mut node = site.node()?;
     site.start_until_point(&mut node)?;
@@ -67,6 +67,20 @@ pub(super) fn after_crash(site: &mut Site) -> Result<()> {
     let (node, _) = restore(site, None)?;
     let next = eventually(|| node.wire()?.list_offset(orders.0, 0, LATEST))?;
     ensure!(next >= end, "offsets from {next} are used again, up to {end}");
+    Ok(())
+}
+
+pub(super) fn untiered(site: &mut Site) -> Result<()> {
+    let node = site.start()?;
+    let orders = Topic::create(&node, "orders", &[NOT_TIERED])?;
+    orders.write(&node, "lost")?;
+    read_as(&node, "behind", 5)?;
+    node.snapshot()?;
+    node.destroy()?;
+    let (node, _) = restore(site, None)?;
+    orders.write(&node, "new")?;
+    let next = read_as(&node, "behind", 1)?;
+    ensure!(next.trim() == "new-0", "the group continues with {next}");
     Ok(())
 }
 

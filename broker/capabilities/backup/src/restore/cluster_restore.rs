@@ -32,7 +32,7 @@ use crate::restore::log_restore::{
     LogRestore, Moment, RestoredLog, WantedLog, close_journal, open_journal,
 };
 use crate::restore::transactions::RestoredTransactions;
-use crate::restore::{left_out, paused_tails, restore_outcome, segments_alone};
+use crate::restore::{left_out, paused_tails, restore_outcome, retention_guard, segments_alone};
 use crate::tails::tail_prefetch::LogWork;
 
 /// The subdirectory with the data that a broker had before the store's newer state replaced it.
@@ -198,9 +198,13 @@ impl Restore {
             left_out = left_out::find(&logs, &catalog, &point, &erasures).await?;
         }
         let mut restored = self.restore_logs(&logs, &point, &progress).await?;
+        let newest = self.newest(&logs.backup, &catalog, &erasures, &point).await?;
         // Without a point, the topics get names that no reader knows.
         if has_point && !self.is_copy {
-            self.skip_former_offsets(&logs, &catalog, &point, &mut restored).boxed().await?;
+            let newest = newest.as_ref().unwrap_or(&point);
+            self.skip_former_offsets(&logs, &catalog, &point, newest, &mut restored)
+                .boxed()
+                .await?;
         }
         let topics = topics(&point, &restored);
         let mut outcome = restore_outcome::of(&point, &logs, &restored, &topics, self.at_ms);
@@ -211,10 +215,12 @@ impl Restore {
         let created_ms = has_point.then_some(point.object.created_ms);
         let erased = point.erased.clone();
         let former_retention = self.retention.restore(&mut point.metadata);
-        let newest = self.newest(&logs.backup, &catalog, &erasures, &point).await?;
         let access = AccessChanges::settle(&mut point, newest.as_ref(), self.takes_old_access);
         self.begin_life(&logs, &catalog, point, newest, &restored).await?;
-        let demanded = CopyGuard::demand(&unfinished.join("metadata"), access.enforcement);
+        let metadata_dir = unfinished.join("metadata");
+        let demanded = CopyGuard::demand(&metadata_dir, access.enforcement).and_then(|()| {
+            retention_guard::demand(&metadata_dir, former_retention.as_deref().unwrap_or_default())
+        });
         demanded.map_err(|source| RestoreError::Directory { path: unfinished.clone(), source })?;
         let revoked_commits = logs.transactions.revoked_commits();
         damaged.extend(logs.damaged.into_inner());
@@ -420,11 +426,11 @@ impl Restore {
         logs: &LogRestore,
         catalog: &Catalog,
         point: &Point,
+        newest: &Point,
         restored: &mut HashMap<TopicPartition, RestoredLog>,
     ) -> Result<(), RestoreError> {
-        let (backup, now) = (&logs.backup, self.clock.unix_millis());
-        let newest = Point::newest_unless(backup, catalog, &point.object, now).await?;
-        let mut ends = FormerEnds::read(backup, catalog, newest.as_ref().unwrap_or(point)).await?;
+        let backup = &logs.backup;
+        let mut ends = FormerEnds::read(backup, catalog, newest).await?;
         match self.at_ms {
             Some(_) => ends.read_later(backup, catalog).await?,
             None => ends.note_damage(&logs.tails),

@@ -4,8 +4,7 @@ use strandline_admin_api::types::{CopyOutcome, GapKind};
 use strandline_metadata::controller::{add_acls, returning_denials};
 use strandline_metadata::{Command, DeletedTopic, FormerTopic, Topology};
 use strandline_protocol::TopicPartition;
-use strandline_settings::topic_settings::LINK_NAME;
-use strandline_tiering::BackupStore;
+use strandline_tiering::{BackupStore, Catalog};
 
 use crate::error::RestoreError;
 use crate::points::elections::surviving_end;
@@ -18,10 +17,10 @@ const PARTITIONS_MAX: usize = 20;
 /// The last restore point before the deletion.
 pub(super) async fn last_point(
     backup: &BackupStore,
+    catalog: &Catalog,
     note: &DeletedTopic,
     now_ms: i64,
 ) -> Result<Option<Point>, RestoreError> {
-    let catalog = backup.catalog().await?;
     let mut earlier = catalog.candidates(Some(note.deleted_timestamp), now_ms);
     // A restore may have discarded the records of another life.
     earlier.retain(|point| point.store_id == backup.store_id());
@@ -43,11 +42,13 @@ pub(super) struct PartitionEnd {
 }
 
 /// Where the partitions have ended. Where no leader has reported that, the last `point` still
-/// shows whether tails are lost.
+/// shows whether tails are lost. If the cluster `was_restored` since the deletion, its predecessor
+/// may have undeleted the topic and written to it.
 pub(super) fn ends(
     note: &DeletedTopic,
     former: &FormerTopic,
     point: Option<&Point>,
+    was_restored: bool,
 ) -> Vec<PartitionEnd> {
     let is_paused = has_paused_uploads(&former.configs);
     let end = |(partition, unclean_epoch): (i32, &i32)| {
@@ -55,18 +56,15 @@ pub(super) fn ends(
         let end = point.and_then(|point| surviving_end(point, tp, *unclean_epoch));
         let in_point = end.filter(|end| end.is_tiered).map_or(0, |end| end.end_offset);
         let former = match note.positions().map(|_| FormerEnd::of_deleted(note, partition)) {
-            Some(end) if end.is_estimate() => FormerEnd::at_least(end.known.max(in_point)),
+            Some(end) if end.is_estimate() || was_restored => {
+                FormerEnd::at_least(end.known.max(in_point))
+            }
             Some(end) => end,
             None => FormerEnd::exactly(in_point),
         };
         PartitionEnd { former, promised: if is_paused { in_point } else { former.known } }
     };
     (0..).zip(&former.unclean_epochs).map(end).collect()
-}
-
-/// Whether a link writes the topic again after its undelete.
-pub(super) fn is_linked(former: &FormerTopic) -> bool {
-    former.configs.get(LINK_NAME.name).is_some_and(|link| !link.is_empty())
 }
 
 /// Adds to `outcome` what the topic may lack besides the offsets that are known to be missing.

@@ -257,7 +257,11 @@ impl LogRestore {
         let log = self.journal.log(&tp).ok_or(LogError::Stopped)?;
         let (transactions, now) =
             (self.transactions.in_epoch(leader_epoch), self.clock.unix_millis());
-        blocking(move || transactions.leave_empty(&log, next, now)).await?;
+        blocking(move || {
+            transactions.leave_empty(&log, next, now)?;
+            Ok(log.flush()?)
+        })
+        .await?;
         (restored.offsets.records_end, restored.offsets.end) = (restored.stored_end, next);
         restored.is_end_estimated = former.is_estimate();
         Ok(())

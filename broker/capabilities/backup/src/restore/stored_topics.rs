@@ -32,21 +32,16 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
 use strandline_settings::topic_settings::LINK_NAME;
 use strandline_settings::{SchemaValidation, TableRebuild};
-use strandline_tiering::{Catalog, SegmentSource, Tier, TierError};
+use strandline_tiering::{Catalog, SegmentSource, Tier};
 use thiserror::Error;
 
 use crate::error::{RestoreError, RestorePointError};
-use crate::points::point_reader::{
-    EARLIER_POINT, Point, UNCERTAIN, has_paused_uploads, point_date,
-};
-use crate::points::restore_points::{Effort, RestorePoints, newest_tails};
+use crate::points::point_reader::{EARLIER_POINT, Point, UNCERTAIN, point_date};
+use crate::points::restore_points::{Effort, RestorePoints};
 use crate::points::retention::changed_defaults;
 use crate::restore::admission::Admission;
-use crate::restore::deletion;
 use crate::restore::former_ends::FormerEnd;
-use crate::restore::log_restore::{
-    COMMIT_IN_DOUBT, LogRestore, Moment, RestoredLog, Scratch, WantedLog, blocking,
-};
+use crate::restore::log_restore::{COMMIT_IN_DOUBT, LogRestore, RestoredLog, Scratch, WantedLog};
 use crate::restore::transactions::RestoredTransactions;
 use crate::tails::tail_prefetch::LogWork;
 
@@ -125,47 +120,22 @@ pub struct StoredTopicsOptions {
 /// Clones topics and undeletes deleted ones.
 #[derive(Debug)]
 pub struct StoredTopics {
-    options: StoredTopicsOptions,
+    pub(super) options: StoredTopicsOptions,
     pub(crate) metadata: Metadata,
     pub(crate) tier: Arc<Tier>,
     pub(crate) points: Arc<RestorePoints>,
     clock: Arc<dyn Clock>,
     /// Allows one clone or undelete at a time.
-    working: tokio::sync::Mutex<()>,
+    pub(super) working: tokio::sync::Mutex<()>,
     /// Allows one restore of a tenant at a time, which does not hold up the others' clones.
     pub(crate) restoring: tokio::sync::Mutex<()>,
 }
 
 /// A partition and what is known of it.
-struct Source {
-    wanted: WantedLog,
-    leader_epoch: i32,
-    version: i64,
-}
-
-impl Source {
-    /// The partitions of a deleted topic, whose states are in `tables`.
-    fn of_deleted(topic_id: Uuid, former: &FormerTopic, tables: &Tables) -> Vec<Self> {
-        let sources = former.leader_epochs.iter().zip(0..).map(|(leader_epoch, partition)| {
-            let tp = TopicPartition { topic_id, partition };
-            let version = tables.partition_state(&tp).manifest_version;
-            let wanted = WantedLog {
-                tp,
-                start_offset: 0,
-                known_end: None,
-                segments: Vec::new(),
-                moment: Moment::Newest,
-                marked_producers: Some(Vec::new()),
-                is_tiered: true,
-                is_paused: false,
-                // Segments of earlier leaders that are in no manifest may belong to a history that
-                // a restore discarded.
-                leader_epochs: *leader_epoch..leader_epoch.saturating_add(1),
-            };
-            Self { wanted, leader_epoch: *leader_epoch, version }
-        });
-        sources.collect()
-    }
+pub(super) struct Source {
+    pub(super) wanted: WantedLog,
+    pub(super) leader_epoch: i32,
+    pub(super) version: i64,
 }
 
 /// The topic to create.
@@ -176,6 +146,8 @@ pub(crate) struct Target {
     pub(crate) id: Uuid,
     configs: BTreeMap<String, String>,
     replication_factor: usize,
+    /// The replicas that it gains as brokers join, if its source was still to gain them.
+    growth_target: Option<usize>,
     origins: Vec<Uuid>,
     /// The ids that it had before, if it replaces a topic.
     predecessors: Vec<Uuid>,
@@ -198,6 +170,7 @@ impl Target {
             id: random_id(),
             configs: clone_configs(&topic.configs),
             replication_factor: point.metadata.topology().wanted_replication_factor(topic),
+            growth_target: point.metadata.topology().growth_target(&topic.id),
             origins: std::iter::once(topic.id).chain(topic.origins.iter().copied()).collect(),
             predecessors: Vec::new(),
             table_may_differ,
@@ -218,7 +191,11 @@ impl Target {
         target
     }
 
-    fn of_deleted(note: &DeletedTopic, former: &FormerTopic, present: &Topology) -> Self {
+    pub(super) fn of_deleted(
+        note: &DeletedTopic,
+        former: &FormerTopic,
+        present: &Topology,
+    ) -> Self {
         let pending = present.pending_replication_factor(&note.topic_id);
         Self {
             tenant: note.tenant.to_string(),
@@ -228,12 +205,14 @@ impl Target {
             table_may_differ: false,
             former_ends: Vec::new(),
             replication_factor: former.replication_factor.max(pending.unwrap_or(0)),
+            // It has kept its own.
+            growth_target: None,
             origins: note.origins.to_vec(),
             predecessors: Vec::new(),
         }
     }
 
-    fn admitted(
+    pub(super) fn admitted(
         mut self,
         partitions: usize,
         admission: &dyn Admission,
@@ -258,7 +237,7 @@ pub(crate) struct WrittenTopic {
     /// By partition.
     pub(crate) logs: Vec<RestoredLog>,
     /// The size of its records.
-    bytes: u64,
+    pub(super) bytes: u64,
     table: Option<TableStateRecord>,
 }
 
@@ -306,6 +285,11 @@ impl WrittenTopic {
             table_state: self.table.clone().unwrap_or_default(),
         };
         metadata.propose(create).await?;
+        if target.growth_target.is_some() && topology.level >= level::DEFAULT_REPLICAS {
+            metadata
+                .propose(SetConfigs::growth_targets([(target.id, target.growth_target)]))
+                .await?;
+        }
         Ok(())
     }
 
@@ -318,7 +302,7 @@ impl WrittenTopic {
     }
 
     /// `label` is what the user calls it.
-    fn summary(&self, label: &str, as_of_ms: i64) -> StoredTopic {
+    pub(super) fn summary(&self, label: &str, as_of_ms: i64) -> StoredTopic {
         let (offsets, missing) = (self.readable(), self.missing());
         let mut outcome = CopyOutcome::default();
         outcome.add_lost(label, missing);
@@ -505,141 +489,6 @@ impl StoredTopics {
         Ok((point, catalog, damaged))
     }
 
-    /// Undeletes a topic under its old name: the one that was deleted last, or the one that had the
-    /// name at `at_ms`.
-    ///
-    /// # Errors
-    /// See [`StoredTopicError`].
-    pub async fn undelete(
-        &self,
-        topic: TopicName<'_>,
-        at_ms: Option<i64>,
-        admission: &dyn Admission,
-    ) -> Result<StoredTopic, StoredTopicError> {
-        let _one = self.working.lock().await;
-        let _running = self.points.service.operations.begin();
-        // Another broker may have deleted the topic, and noted its ends, a moment ago.
-        self.metadata.catch_up().await.map_err(RestorePointError::from)?;
-        if self.metadata.topology().topic_by_name(topic.tenant, topic.name).is_some() {
-            return Err(StoredTopicError::Unknown(format!(
-                "topic {} already exists. If a client or a link has recreated it, stop the client \
-                 or delete the link. Then delete the topic, and run undelete with --at and a time \
-                 before the first deletion",
-                topic.label
-            )));
-        }
-        let unknown = || {
-            let retention = humantime::format_duration(self.options.retention);
-            StoredTopicError::Unknown(format!(
-                "no topic {} was deleted in the last {retention} (tier.trash.retention), or it \
-                 was erased",
-                topic.label
-            ))
-        };
-        let note = self.deleted(topic, at_ms).ok_or_else(unknown)?;
-        let former = note.former.as_ref().ok_or_else(unknown)?;
-        self.check_age(note.deleted_timestamp)?;
-        let target = Target::of_deleted(&note, former, &self.metadata.topology());
-        let mut target = target.admitted(former.leader_epochs.len(), admission)?;
-        let tables = Tables::of_deleted(&note);
-        let sources = Source::of_deleted(note.topic_id, former, &tables);
-        let (dir, index) = (&self.options.dir, self.metadata.applied_index());
-        let (scratch, mut logs) =
-            self.logs(dir, tables, index, RestoredTransactions::of_undeleted).await?;
-        let undeleted = async {
-            self.index_newest(&mut logs, &note).await.map_err(RestoreError::from)?;
-            let is_tiered = self.points.settings.topic(&former.configs).tiered;
-            let has_any = sources.iter().any(|source| {
-                source.version > 0 || logs.tails.of(&source.wanted.tp).next().is_some()
-            });
-            if !has_any && !is_tiered {
-                return Err(not_stored(topic.label));
-            }
-            let point =
-                deletion::last_point(&self.tier.backup(), &note, self.points.now_ms()).await?;
-            let ends = deletion::ends(&note, former, point.as_ref());
-            // A link copies the lost records again.
-            if !deletion::is_linked(former) {
-                target.former_ends = ends.iter().map(|end| end.former).collect();
-            }
-            let mut written = self.write(&logs, &sources, target).await?;
-            for (log, end) in written.logs.iter_mut().zip(&ends) {
-                log.missing += (end.promised - log.stored_end).max(0);
-            }
-            admission.admit_bytes(written.bytes).map_err(StoredTopicError::NotAdmitted)?;
-            let present = self.metadata.topology();
-            for denials in
-                point.map(|it| deletion::denials(&note, &it, &present)).unwrap_or_default()
-            {
-                self.metadata.propose(denials).await?;
-            }
-            written.create(&self.metadata).await?;
-            let mut undeleted = written.summary(topic.label, note.deleted_timestamp);
-            deletion::report(
-                &note,
-                topic.label,
-                has_paused_uploads(&former.configs),
-                &mut undeleted.outcome,
-            );
-            Ok(undeleted)
-        };
-        let undeleted = undeleted.boxed().await;
-        scratch.close().await?;
-        undeleted
-    }
-
-    /// The topic of this name that was deleted last, or first after `at_ms`.
-    fn deleted(&self, topic: TopicName<'_>, at_ms: Option<i64>) -> Option<Arc<DeletedTopic>> {
-        let notes = self.metadata.tables().deleted_topics();
-        let named = notes.values().filter(|note| {
-            *note.name == *topic.name && *note.tenant == *topic.tenant && note.former.is_some()
-        });
-        let topology = self.metadata.topology();
-        let named = named.filter(|note| !topology.is_erased(&note.topic_id));
-        let note = match at_ms {
-            Some(at) => named
-                .filter(|note| note.deleted_timestamp >= at)
-                .min_by_key(|note| note.deleted_timestamp),
-            None => named.max_by_key(|note| note.deleted_timestamp),
-        };
-        note.cloned()
-    }
-
-    /// Reads the directories of the tails that may have the newest records of a deleted topic.
-    async fn index_newest(
-        &self,
-        logs: &mut LogRestore,
-        note: &DeletedTopic,
-    ) -> Result<(), TierError> {
-        // An empty mount point must not be mistaken for a topic without records.
-        self.tier.claim().await?;
-        self.tier.confirm().await?;
-        let backup = self.tier.backup();
-        let last = Point::last_of(&backup, &backup.catalog().await?, backup.store_id()).await?;
-        logs.tails.update(&backup, &newest_tails(&backup, last.as_ref()).await?).await?;
-        let unclean_epochs = note.former.iter().flat_map(|former| &former.unclean_epochs);
-        for (partition, unclean_epoch) in (0..).zip(unclean_epochs) {
-            logs.tails
-                .discard(TopicPartition { topic_id: note.topic_id, partition }, *unclean_epoch);
-        }
-        Ok(())
-    }
-
-    /// Checks that a deleted topic has not expired by the clock of the controller either.
-    fn check_age(&self, since_ms: i64) -> Result<(), StoredTopicError> {
-        let retention = self.options.retention;
-        let age = self.points.now_ms().saturating_sub(since_ms);
-        let age = Duration::from_millis(u64::try_from(age).unwrap_or(0));
-        if age < undo_period(retention) {
-            return Ok(());
-        }
-        let retention = humantime::format_duration(retention);
-        Err(StoredTopicError::Unknown(format!(
-            "that is too long ago: the object store keeps deleted data for only {retention} \
-             (tier.trash.retention)"
-        )))
-    }
-
     /// Prepares to read the logs whose manifests are in `tables`.
     pub(crate) async fn logs(
         &self,
@@ -655,7 +504,7 @@ impl StoredTopics {
         Ok((scratch, LogRestore::new(backup, tables, transactions, journal, &self.clock)))
     }
 
-    async fn write(
+    pub(super) async fn write(
         &self,
         logs: &LogRestore,
         sources: &[Source],
@@ -687,8 +536,6 @@ impl StoredTopics {
         let log = logs.journal.log(&from).ok_or(LogError::Stopped)?;
         let leader_epoch = source.leader_epoch.max(log.latest_leader_epoch());
         logs.skip_former_offsets(from, &mut restored, former_end, leader_epoch + 1).await?;
-        let flushed = Arc::clone(&log);
-        blocking(move || Ok(flushed.flush()?)).await?;
         log.roll();
         let segments = log.sealed_segments().into_iter();
         let segments: Vec<_> =
@@ -727,7 +574,7 @@ pub(crate) fn is_erased(present: &Topology, topic: &Topic) -> bool {
     present.erasures().any(|erasure| erasure.topic_ids.iter().any(is_its))
 }
 
-fn not_stored(name: &str) -> StoredTopicError {
+pub(super) fn not_stored(name: &str) -> StoredTopicError {
     StoredTopicError::Unknown(format!(
         "{name} is not in the object store (remote.storage.enable, remote.log.copy.disable)"
     ))

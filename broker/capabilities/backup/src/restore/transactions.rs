@@ -58,6 +58,8 @@ pub(crate) struct RestoredTransactions {
     reserved_epoch: i32,
     /// The producer and the decision index of each commit that has become an abort.
     revoked: Mutex<HashSet<(i64, i64)>>,
+    /// The producers whose open transactions were aborted.
+    aborted: Mutex<HashSet<i64>>,
     /// The logs in which offsets were left empty.
     with_gaps: Mutex<HashSet<TopicPartition>>,
 }
@@ -95,6 +97,7 @@ impl RestoredTransactions {
             keeps_link: true,
             reserved_epoch: -1,
             revoked: Mutex::default(),
+            aborted: Mutex::default(),
             with_gaps: Mutex::default(),
         }
     }
@@ -115,6 +118,11 @@ impl RestoredTransactions {
     /// The number of transactions that were committed after the restore point, and are aborted now.
     pub(crate) fn revoked_commits(&self) -> usize {
         self.revoked.lock().len()
+    }
+
+    /// The producers that had a transaction open in a log, which is aborted now.
+    pub(crate) fn aborted_producers(&self) -> HashSet<i64> {
+        self.aborted.lock().clone()
     }
 
     /// Whether the coordinator ends the transaction that a producer has open in a log.
@@ -327,7 +335,10 @@ impl RestoredTransactions {
                     decision_index: record.decision_index,
                     ..marker
                 },
-                None => self.abort(marker),
+                None => {
+                    self.aborted.lock().insert(id);
+                    self.abort(marker)
+                }
             };
             let marker = marker.to_batch(id, epoch, now_ms)?;
             let leader_epoch = log.latest_leader_epoch().max(self.reserved_epoch);
