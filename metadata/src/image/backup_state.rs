@@ -142,6 +142,7 @@ impl Topology {
         })
     }
 
+    #[cfg(test)]
     pub(crate) fn set_growth_target(&mut self, topic_id: Uuid, target: usize) {
         let targets = self.configs_mut(resource_type::BACKUP, GROWING);
         targets.insert(topic_id.to_string(), target.to_string());

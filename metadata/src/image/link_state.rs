@@ -141,7 +141,7 @@ impl super::FormerTopic {
     }
 }
 
-fn link_in(configs: &std::collections::BTreeMap<String, String>) -> Option<&str> {
+fn link_in(configs: &BTreeMap<String, String>) -> Option<&str> {
     configs.get(LINK_NAME).map(String::as_str).filter(|link| !link.is_empty())
 }
 

@@ -293,7 +293,7 @@ pub(super) fn paused_uploads(site: &mut Site) -> Result<()> {
 pub(super) fn static_retention(site: &mut Site) -> Result<()> {
     const NAME: &str = "offsets.retention.minutes";
     let mut node = site.node()?;
-    let set = |node: &super::node::Node, minutes: u32| {
+    let set = |node: &Node, minutes: u32| {
         let config = std::fs::read_to_string(node.config())?;
         std::fs::write(node.config(), format!("{config}{NAME:?} = \"{minutes}\"\n"))
     };
