@@ -63,7 +63,7 @@ pub(super) fn replicas(site: &mut Site) -> Result<()> {
         &file,
         json!({ "topics": Value::from_iter(names.map(|it| (it, json!({})))) }).to_string(),
     )?;
-    nodes[0].admin("apply --prune --yes --file")?.arg(file).output()?;
+    nodes[0].admin("apply --prune --yes")?.arg("--file").arg(file).output()?;
     wait_for_min_isr(&nodes[0], late)?;
     own.wait_for_replicas(&nodes)?;
     ensure!(own_config(&nodes[0], own.0, MIN_ISR)?.as_deref() == Some("3"));

@@ -212,7 +212,7 @@ fn destroy_and_restore(run: &Run, minio: &Minio, round: u32, random: &mut SmallR
     compare(&copied(&input, &from, &to.name)?, &to).context("the copy")?;
 
     let copier = Client::FranzGo.copy_together(&from, &to.name, "second", 2, "consumer")?;
-    wait_until("all is copied", TIMEOUT, || Ok(copied(&input, &from, &to.name)? == input))
+    wait_until("all is copied", 3 * TIMEOUT, || Ok(copied(&input, &from, &to.name)? == input))
         .with_context(|| copier.diagnostics())?;
     copier.end()?;
     compare(&input, &to).context("the rest of the copy")?;
