@@ -212,7 +212,7 @@ impl Bootstrap {
 
 /// The properties in a file by name; the last value of a name counts.
 pub(super) fn read_properties(path: &Path) -> Result<BTreeMap<String, String>> {
-    let parsed = parse_properties(&crate::text_file::read(path)?).into_iter();
+    let parsed = parse_properties(&crate::text_file::read_properties(path)?).into_iter();
     Ok(parsed.map(|(_, name, value)| (name, value)).collect())
 }
 

@@ -31,7 +31,7 @@ pub(super) fn run(arguments: &Config) -> Result<()> {
     }
     match &arguments.from {
         Some(path) => {
-            let translation = translate(&crate::text_file::read(path)?);
+            let translation = translate(&crate::text_file::read_properties(path)?);
             match arguments.output.output {
                 DataFormat::Text => text(&translation.toml)?,
                 DataFormat::Json => output::json(&json!({ "toml": translation.toml }))?,
