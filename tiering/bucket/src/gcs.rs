@@ -7,10 +7,11 @@ use http::{HeaderValue, Method, StatusCode};
 use object_store::client::HttpClient;
 use object_store::gcp::GcpCredentialProvider;
 use serde::Deserialize;
+use strandline_text::dates::{Parsed, parse_rfc3339};
 
 use crate::cloud_rules::check_google_rules;
 use crate::replication_bucket::check_google;
-use crate::rest::{self, Response, encoded, unix_millis};
+use crate::rest::{self, Response, encoded};
 use crate::versions::{class, folder};
 use crate::{BucketError, Finding, Page, Position, Upload, Version, Versions};
 
@@ -164,7 +165,7 @@ impl Versions for GcsBucket {
                 key: of.name.strip_prefix(&self.prefix)?.to_owned(),
                 id: of.generation,
                 bytes: of.size.parse().unwrap_or(0),
-                written_ms: humantime::parse_rfc3339(&of.time_created).map_or(0, unix_millis),
+                written_ms: parse_rfc3339(&of.time_created).map_or(0, Parsed::millis),
                 class: class(of.storage_class.as_deref()),
                 is_latest: of.time_deleted.is_none() && !is_soft_deleted,
                 // Google's class ARCHIVE can be read at once.
@@ -173,8 +174,8 @@ impl Versions for GcsBucket {
                 is_soft_deleted,
                 kept_until_ms: of
                     .hard_delete_time
-                    .and_then(|time| humantime::parse_rfc3339(&time).ok())
-                    .map(unix_millis),
+                    .and_then(|time| parse_rfc3339(&time))
+                    .map(Parsed::millis),
             })
         });
         let next = match key {

@@ -7,8 +7,7 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use prost_reflect::MessageDescriptor;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use strandline_text::dates::parse_rfc3339;
 
 use crate::error::refuse;
 use crate::limits::{Budget, MEMORY_BYTES_MAX, Names};
@@ -323,14 +322,11 @@ pub(crate) fn parse_timestamp(text: &str, shape: &Shape) -> Result<Datum<'static
             _ => end_of_time(text == "infinity"),
         });
     }
-    let parse = |text: &str| OffsetDateTime::parse(text, &Rfc3339);
-    match parse(text)
-        .or_else(|_| parse(&format!("{text}Z")))
-        .map(OffsetDateTime::unix_timestamp_nanos)
-    {
-        Ok(nanos) if *shape == Shape::NanosText => Ok(Datum::Text(nanos.to_string().into())),
-        Ok(nanos) => zoned_timestamp(nanos.div_euclid(1_000).try_into().ok()),
-        Err(_) => refuse!("the text is not a time such as 2026-01-31T12:00:00Z"),
+    let parsed = parse_rfc3339(text).or_else(|| parse_rfc3339(&format!("{text}Z")));
+    match parsed.map(|time| time.nanos) {
+        Some(nanos) if *shape == Shape::NanosText => Ok(Datum::Text(nanos.to_string().into())),
+        Some(nanos) => zoned_timestamp(nanos.div_euclid(1_000).try_into().ok()),
+        None => refuse!("the text is not a time such as 2026-01-31T12:00:00Z"),
     }
 }
 

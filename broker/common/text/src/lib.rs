@@ -1,6 +1,9 @@
 //! Reads small text files as editors save them: settings, passwords, certificates and schemas.
+//! The module [`dates`] reads and writes dates.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test panics"))]
+
+pub mod dates;
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use strandline_client::{Client, EARLIEST, OffsetQuery};
 use strandline_settings::topic_settings::CLEANUP_POLICY;
+use strandline_text::dates::date;
 
 use crate::configs::topic_value;
 use crate::ends::{Asked, lookup};
-use crate::previews::time;
 
 /// Returns warnings if records from the time `from_ms` on may have been deleted. `firsts` has the offset at which
 /// each partition is read.
@@ -33,7 +33,7 @@ pub async fn missing_records(
     }
     let mut warnings = Vec::new();
     if let Some((oldest_ms, partition, start)) = shortened.iter().max() {
-        let date = oldest_ms.map(|ms| format!(", dated {}", time(ms))).unwrap_or_default();
+        let date = oldest_ms.map(|ms| format!(", dated {}", date(ms))).unwrap_or_default();
         warnings.push(format!(
             "warning: records may be missing, because the oldest ones were deleted in {} of {} \
              partitions: {topic}-{partition} now begins at offset {start}{date}",

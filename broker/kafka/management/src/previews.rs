@@ -1,7 +1,6 @@
 //! Asks a broker what a change would delete, and puts that into words.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Error, Result};
 use bytes::Bytes;
@@ -11,6 +10,7 @@ use strandline_client::Client;
 use strandline_protocol::messages::IncrementalAlterConfigsRequest;
 use strandline_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, DELETION_PROTECTION, RETENTION_MS};
+use strandline_text::dates::date;
 
 use crate::answer::check;
 use crate::configs::{self, Owner, plain_value};
@@ -20,9 +20,6 @@ use crate::units::size;
 pub const ALTER: i8 = 1;
 pub const EMPTY: i8 = 2;
 pub const DELETE: i8 = 3;
-
-/// The last second that has a date in RFC 3339.
-const LATEST_SECONDS: u64 = 253_402_300_799;
 
 /// What a change would do. Apache Kafka and older brokers do not tell, and leave it empty.
 #[derive(Debug, Default)]
@@ -134,7 +131,7 @@ pub fn describe(loss: &Loss) -> String {
             let limits: String = loss.undo_limits.iter().flat_map(|limit| [" ", limit]).collect();
             let what =
                 if limits.is_empty() { "them back" } else { "back what the object store has" };
-            let until = time(until_ms);
+            let until = date(until_ms);
             match loss.dry_run {
                 // Without a restore point, `command` could lack records.
                 true => format!(
@@ -155,7 +152,7 @@ pub fn describe_records(loss: &Loss) -> String {
     let Loss { offsets, all_offsets, .. } = loss;
     let topic = if loss.topic.is_empty() { "a topic that you may not see" } else { &loss.topic };
     let dates = loss.first_ms.zip(loss.last_ms);
-    let dates = dates.map(|(first, last)| format!(", dated {} to {}", time(first), time(last)));
+    let dates = dates.map(|(first, last)| format!(", dated {} to {}", date(first), date(last)));
     let unknown = match loss.unknown_partitions {
         0 => String::new(),
         count => format!(
@@ -168,10 +165,4 @@ pub fn describe_records(loss: &Loss) -> String {
         size(loss.bytes as f64),
         dates.unwrap_or_default()
     )
-}
-
-/// A time as a date in UTC.
-pub fn time(ms: i64) -> impl std::fmt::Display {
-    let seconds = (ms.unsigned_abs() / 1_000).min(LATEST_SECONDS);
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds))
 }

@@ -1,8 +1,7 @@
 //! Parses times that users enter.
 
-use std::time::UNIX_EPOCH;
-
 use strandline_protocol::clock::{Clock as _, SystemClock};
+use strandline_text::dates;
 
 /// Numbers in this range are seconds since 1970, from 1973 to 5138. In ms they would be days of
 /// 1970 to 1973.
@@ -56,30 +55,9 @@ fn of_number(number: i64) -> i64 {
     if SECONDS.contains(&number) { number * 1_000 } else { number }
 }
 
+/// Kafka has no timestamps before 1970, but an offset can move the first day there.
 fn date(text: &str) -> Option<i64> {
-    let text = text.to_ascii_uppercase();
-    let (day, time) = text.split_at_checked(10)?;
-    let time = time.strip_prefix(['T', ' ']).or_else(|| time.is_empty().then_some("00:00"))?;
-    let (time, offset_ms) = match time.find(['+', '-']) {
-        Some(at) => (&time[..at], offset_ms(&time[at..])?),
-        None => (time.strip_suffix("UTC").or_else(|| time.strip_suffix('Z')).unwrap_or(time), 0),
-    };
-    let time = time.trim_end();
-    let seconds = if time.len() == "08:30".len() { ":00" } else { "" };
-    let date = humantime::parse_rfc3339_weak(&format!("{day} {time}{seconds}")).ok()?;
-    let ms = i64::try_from(date.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()?;
-    Some((ms - offset_ms).max(0))
-}
-
-/// From `+01:00`, `+0100` or `+01`.
-fn offset_ms(text: &str) -> Option<i64> {
-    let (sign, digits) = text.split_at(1);
-    let digits = digits.replacen(':', "", 1);
-    let is_valid = matches!(digits.len(), 2 | 4) && digits.bytes().all(|c| c.is_ascii_digit());
-    let number: i64 = is_valid.then(|| format!("{digits:0<4}"))?.parse().ok()?;
-    let (hours, minutes) = (number / 100, number % 100);
-    let ms = (hours < 24 && minutes < 60).then_some((hours * 60 + minutes) * 60_000)?;
-    Some(if sign == "-" { -ms } else { ms })
+    Some(dates::parse(text).filter(|_| text >= "1970")?.millis().max(0))
 }
 
 #[cfg(test)]
@@ -110,7 +88,13 @@ mod tests {
         for (text, expected) in cases {
             assert_eq!(timestamp_at(text, now), Ok(expected), "{text}");
         }
-        for text in ["yesterday", "2026-12-24T08:30+25:00", "2026-12-24T08:30+1", "2026-12-2ä"] {
+        for text in [
+            "yesterday",
+            "1969-12-31",
+            "2026-12-24T08:30+25:00",
+            "2026-12-24T08:30+1",
+            "2026-12-2ä",
+        ] {
             assert!(timestamp_at(text, now).is_err(), "{text}");
         }
     }

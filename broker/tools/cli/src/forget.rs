@@ -3,14 +3,14 @@
 mod keys;
 mod tombstones;
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_admin_api::Code;
 use strandline_admin_api::types::{ForgetValues, Forgotten, GetIdentity, Operation};
 use strandline_metrics::topic_label;
 use strandline_registry::client::Client as Registry;
+// Milliseconds matter, because a tombstone may have been written in the same second.
+use strandline_text::dates::date_with_millis;
 
 use self::keys::Match;
 pub(crate) use self::keys::{EqualKeys, KeyEncoding};
@@ -40,7 +40,9 @@ pub(super) async fn run(
         Box::pin(tombstones::write(&client, topic, &matches)).await?;
     } else if key.dry_run {
         port.call(ForgetValues { dry_run: Some(true), ..request.clone() }).await?;
-        let time = request.before_ms.map_or_else(|| "now".to_owned(), |ms| date(ms).to_string());
+        let time = request
+            .before_ms
+            .map_or_else(|| "now".to_owned(), |ms| date_with_millis(ms).to_string());
         let action = format!("remove the values of {topic} that were replaced before {time}");
         return would(format, action);
     } else if request.before_ms.is_none() {
@@ -91,7 +93,10 @@ async fn for_operator(port: &AdminPort, request: &ForgetValues) -> String {
         Ok(user) => topic_label(user.tenant.as_deref().unwrap_or_default(), name).into_owned(),
         Err(_) => format!("[TENANT/]{name}"),
     };
-    let before = request.before_ms.map(|ms| format!(" --before {}", date(ms))).unwrap_or_default();
+    let before = request
+        .before_ms
+        .map(|ms| format!(" --before {}", date_with_millis(ms)))
+        .unwrap_or_default();
     format!("strandline topic forget {topic}{before}")
 }
 
@@ -104,23 +109,18 @@ pub(super) fn forgotten(ended: &Operation, format: DataFormat) -> Result<()> {
         result.holders.is_empty(),
         "not all values are gone yet. Add --wait, or check later with: strandline topic forget {} --before {}",
         result.topic,
-        date(result.before_ms)
+        date_with_millis(result.before_ms)
     );
     Ok(())
 }
 
 fn describe(result: &Forgotten) -> String {
     let topic = &result.topic;
-    let mut lines = vec![match result.gone_before_ms.map(date) {
+    let mut lines = vec![match result.gone_before_ms.map(date_with_millis) {
         Some(time) => format!("All values of {topic} that were replaced before {time} are gone."),
         None => format!("No replaced values of {topic} are verified to be gone yet."),
     }];
     lines.extend(result.holders.iter().map(|holder| format!("Still held: {}", holder.detail)));
     lines.extend(result.excepted.iter().map(|holder| format!("Not checked: {}", holder.detail)));
     lines.join("\n")
-}
-
-/// With milliseconds, because a tombstone may have been written in the same second.
-fn date(ms: i64) -> impl std::fmt::Display {
-    humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs()))
 }

@@ -1,6 +1,6 @@
 //! Says how `consume` and `replay` have understood a range.
 
-use strandline_admin::previews::time;
+use strandline_text::dates::date;
 
 use super::arguments::Position;
 use super::output::note;
@@ -18,7 +18,7 @@ pub(super) fn note_range(from: Option<Position>, to: Option<Position>) {
 fn describe(from: Option<Position>, to: Option<Position>) -> String {
     let name = |position: Option<Position>, default: &str| match position {
         Some(Position::Offset(offset)) => format!("offset {offset}"),
-        Some(Position::Time(ms @ 0..)) => time(ms).to_string(),
+        Some(Position::Time(ms @ 0..)) => date(ms).to_string(),
         Some(Position::Time(ms)) => format!("timestamp {ms}"),
         None => default.to_owned(),
     };

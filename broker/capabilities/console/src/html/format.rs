@@ -1,15 +1,11 @@
 //! Numbers with units, times, and texts of any length.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use maud::{Markup, html};
 pub(crate) use strandline_admin::units::{byte_rate, duration, size};
+use strandline_text::dates;
 
 /// Stands for a value that is not known.
 pub(crate) const UNKNOWN: &str = "–";
-
-/// The year 10000, in ms since 1970. Producers choose any timestamp.
-const TIME_END: u64 = 253_402_300_800_000;
 
 pub(crate) fn or_unknown<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> String {
     value.map_or_else(|| UNKNOWN.to_owned(), format)
@@ -36,8 +32,7 @@ pub(crate) fn record_rate(records: f64) -> String {
 
 /// A time in ms since 1970, if it is within the years that have four digits.
 pub(crate) fn rfc3339(ms: i64) -> Option<String> {
-    let ms = u64::try_from(ms).ok().filter(|ms| *ms < TIME_END)?;
-    Some(humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string())
+    (0..dates::END_MS).contains(&ms).then(|| dates::date_with_millis(ms).to_string())
 }
 
 /// A time in ms since 1970.

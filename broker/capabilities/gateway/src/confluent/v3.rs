@@ -4,7 +4,6 @@
 //! once, because a client may wait for a report before it sends the next record.
 
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use axum::body::{Body, HttpBody as _};
 use axum::response::Response;
@@ -17,6 +16,7 @@ use strandline_schema::Part;
 use strandline_security::Operation;
 use strandline_supervisor::spawn_owned;
 use strandline_tenancy::Rate;
+use strandline_text::dates::date_with_millis;
 
 use super::data::{Format, headers, lenient_number};
 use super::reports::Reports;
@@ -276,18 +276,13 @@ impl Stream {
     fn complete(&self, mut report: Value, outcome: Outcome) -> Result<Value> {
         report["offset"] = outcome.offset.map_err(|failure| failure.error.clone())?.into();
         if let Some(time) = outcome.log_append_time {
-            report["timestamp"] = date(time).into();
+            report["timestamp"] = date_with_millis(time).to_string().into();
         }
         report["partition_id"] = outcome.partition.into();
         report["topic_name"] = self.destination.name().into();
         report["cluster_id"] = cluster_id(&self.caller).into();
         Ok(report)
     }
-}
-
-fn date(unix_ms: i64) -> String {
-    let time = UNIX_EPOCH + Duration::from_millis(unix_ms.unsigned_abs());
-    humantime::format_rfc3339_millis(time).to_string()
 }
 
 fn parse(json: &[u8], now_ms: i64) -> Result<Parsed> {
@@ -297,7 +292,7 @@ fn parse(json: &[u8], now_ms: i64) -> Result<Parsed> {
     let time = time.ok_or_else(|| {
         Kind::Invalid.because("expected a timestamp such as 2026-12-24T08:30:00Z")
     })?;
-    let mut report = json!({"error_code": 200, "timestamp": date(time)});
+    let mut report = json!({"error_code": 200, "timestamp": date_with_millis(time).to_string()});
     let mut record = Record {
         partition: item.partition_id,
         timestamp: Some(time),

@@ -1,7 +1,6 @@
 //! Converts dates and times in ISO 8601 to the numbers of Avro's logical types.
 
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
+use strandline_text::dates::{self, Parsed};
 
 use super::{Kind, Type};
 use crate::connect::Temporal;
@@ -41,27 +40,13 @@ impl TimeType {
     /// `None` also if the type would lose digits or the offset.
     pub(super) fn parse(self, text: &str) -> Option<i64> {
         let text = text.trim();
-        let (day, time) = match self.form {
-            Form::TimeOfDay => ("1970-01-01", text),
-            _ => text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00")),
+        let Parsed { nanos, has_zone } = match self.form {
+            Form::TimeOfDay => dates::parse(&format!("1970-01-01T{text}"))?,
+            _ => dates::parse(text)?,
         };
-        let zone_at = time.find(|it| !matches!(it, '0'..='9' | ':' | '.'));
-        let (time, zone) = time.split_at(zone_at.unwrap_or(time.len()));
-        // RFC 3339 has only one of the spellings that ISO 8601 and databases use.
-        let zone = match zone.trim_start() {
-            "" => "Z".to_owned(),
-            _ if self.form != Form::Timestamp => return None,
-            "Z" | "z" | "UTC" => "Z".to_owned(),
-            offset => match offset.split_at_checked("+01".len())? {
-                (hours, "") => format!("{hours}:00"),
-                (hours, minutes) => {
-                    format!("{hours}:{}", minutes.strip_prefix(':').unwrap_or(minutes))
-                }
-            },
-        };
-        let seconds = if time.len() == "08:30".len() { ":00" } else { "" };
-        let parsed = OffsetDateTime::parse(&format!("{day}T{time}{seconds}{zone}"), &Rfc3339);
-        let nanos = parsed.ok()?.unix_timestamp_nanos();
+        if has_zone && self.form != Form::Timestamp {
+            return None;
+        }
         let unit = i128::from(self.unit_nanos);
         (nanos / unit).try_into().ok().filter(|_| nanos % unit == 0)
     }

@@ -15,7 +15,6 @@ mod lines;
 use std::collections::{HashSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -29,6 +28,7 @@ use strandline_resources::LogRateLimit;
 use strandline_settings::Settings;
 use strandline_settings::listeners::ADMIN;
 use strandline_settings::own_settings::AUDIT_TOPIC;
+use strandline_text::dates::date_with_millis;
 
 use self::lines::{Counts, Lines};
 use super::authorizer::{Caller, Operation, Resource};
@@ -267,8 +267,7 @@ impl Audit {
 
     /// The line of an event that happens now, which is also kept for the console.
     fn line(&self, event: Event<'_>) -> String {
-        let since = u64::try_from(self.clock.unix_millis()).unwrap_or(0);
-        let time = humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(since));
+        let time = date_with_millis(self.clock.unix_millis());
         let event = Event { time: time.to_string(), ..event };
         let line = serde_json::to_string(&event).expect("text can be written as JSON");
         let mut recent = self.recent.lock();
@@ -388,7 +387,7 @@ mod tests {
         let deny = || audit.denied(caller, ApiKey::Produce, Operation::Write, Resource::topic("t"));
         (0..10_000).for_each(|_| deny());
         audit.changed(caller, ApiKey::CreateTopics, Resource::topic("t"), "");
-        clock.advance(Duration::from_secs(1));
+        clock.advance(std::time::Duration::from_secs(1));
         deny();
         let (mut lines, mut taken) = (lines.unwrap(), Vec::new());
         while let Some(Some(more)) = lines.next().now_or_never() {
