@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use strandline_resources::TokenBucket;
 use tokio::time::Instant;
 
 use crate::division;
@@ -39,9 +40,10 @@ struct Bucket {
     share: f64,
     /// The limit divided by the number of brokers: a broker that asks for it gets at least that.
     even: f64,
-    /// Negative after a request that cost more than there was.
-    tokens: f64,
-    refilled: Instant,
+    /// Holds one second of the attainable share.
+    budget: TokenBucket,
+    /// The origin of the budget's clock.
+    created: Instant,
     /// The cost of the requests in the queue.
     queued: u64,
     /// Since `measured`.
@@ -58,26 +60,24 @@ impl Bucket {
     }
 
     fn refill(&mut self) {
-        let now = Instant::now();
-        let added = (now - self.refilled).as_secs_f64() * self.share;
-        (self.tokens, self.refilled) = ((self.tokens + added).min(self.attainable()), now);
+        self.budget.refill(self.created.elapsed(), self.share, self.attainable());
+    }
+
+    fn is_in_debt(&self) -> bool {
+        self.budget.tokens() < 0.0
     }
 
     /// Takes `cost`, or returns the time until the debt is paid.
     fn take(&mut self, cost: u64) -> Result<(), Duration> {
         self.refill();
-        if self.tokens < 0.0 {
-            return Err(seconds(-self.tokens / self.share));
+        if self.is_in_debt() {
+            return Err(self.budget.time_until(0.0, self.share));
         }
-        self.tokens -= cost as f64;
+        self.budget.take(cost as f64);
         self.taken += cost;
-        self.was_in_debt |= self.tokens < 0.0;
+        self.was_in_debt |= self.is_in_debt();
         Ok(())
     }
-}
-
-fn seconds(seconds: f64) -> Duration {
-    Duration::from_secs_f64(seconds.clamp(0.0, PAUSE_MAX.as_secs_f64()))
 }
 
 /// Counts a request while it is in the queue.
@@ -97,8 +97,8 @@ impl Throttle {
             limit: 1.0,
             share: 1.0,
             even: 1.0,
-            tokens: 0.0,
-            refilled: now,
+            budget: TokenBucket::default(),
+            created: now,
             queued: 0,
             taken: 0,
             was_in_debt: false,
@@ -123,7 +123,9 @@ impl Throttle {
         let limit = limit.map(|limit| limit.max(1) as f64);
         if let Some(limit) = limit.filter(|limit| !was_limited || *limit != bucket.limit) {
             let even = limit / brokers as f64;
-            (bucket.limit, bucket.share, bucket.even, bucket.tokens) = (limit, even, even, even);
+            (bucket.limit, bucket.share, bucket.even) = (limit, even, even);
+            bucket.budget = TokenBucket::default();
+            bucket.refill();
         }
     }
 
@@ -148,10 +150,10 @@ impl Throttle {
     pub(crate) fn charge(&self, cost: u64) {
         let mut bucket = self.bucket.lock();
         bucket.refill();
-        let lowest = bucket.tokens.min(-CHARGED_SECONDS_MAX * bucket.attainable());
-        bucket.tokens = (bucket.tokens - cost as f64).max(lowest);
+        let credit = bucket.budget.tokens() + CHARGED_SECONDS_MAX * bucket.attainable();
+        bucket.budget.take((cost as f64).min(credit.max(0.0)));
         bucket.taken += cost;
-        bucket.was_in_debt |= bucket.tokens < 0.0;
+        bucket.was_in_debt |= bucket.is_in_debt();
     }
 
     /// The time until the debt and the queue are paid for.
@@ -161,7 +163,7 @@ impl Throttle {
         }
         let mut bucket = self.bucket.lock();
         bucket.refill();
-        seconds((bucket.queued as f64 - bucket.tokens) / bucket.attainable())
+        bucket.budget.time_until(bucket.queued as f64, bucket.attainable()).min(PAUSE_MAX)
     }
 
     /// What this broker may use per second; `None` without a limit.
@@ -173,13 +175,14 @@ impl Throttle {
     pub(crate) fn measure(&self) {
         let mut bucket = self.bucket.lock();
         bucket.refill();
-        let period = (bucket.refilled - bucket.measured).as_secs_f64().max(1.0);
+        let now = Instant::now();
+        let period = (now - bucket.measured).as_secs_f64().max(1.0);
         bucket.demand = bucket.taken as f64 / period * HEADROOM;
         if bucket.was_in_debt {
             bucket.demand = bucket.limit;
         }
-        (bucket.taken, bucket.measured) = (0, bucket.refilled);
-        bucket.was_in_debt = bucket.tokens < 0.0;
+        (bucket.taken, bucket.measured) = (0, now);
+        bucket.was_in_debt = bucket.is_in_debt();
     }
 
     /// What this broker would like to have per second.

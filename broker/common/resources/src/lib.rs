@@ -27,6 +27,7 @@ mod process_memory;
 mod random;
 mod tail_cache;
 mod time_slice;
+mod token_bucket;
 mod wake_relay;
 
 pub use blocking::{Blocking, INLINE_BYTES_MAX};
@@ -44,4 +45,5 @@ pub use process_memory::ProcessMemory;
 pub use random::{random_bytes, random_id};
 pub use tail_cache::limit_tail_cache;
 pub use time_slice::{TIME_SLICE, TimeSlice, yield_now};
+pub use token_bucket::TokenBucket;
 pub use wake_relay::WakeRelay;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use strandline_metadata::MoveReason;
+use strandline_resources::TokenBucket;
 use strandline_settings::broker_settings::{
     FOLLOWER_REPLICATION_THROTTLED_RATE, LEADER_REPLICATION_THROTTLED_RATE,
 };
@@ -25,39 +26,24 @@ const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// A new limit acts after this time at most.
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(20);
 
-/// Bytes that were moved ahead of a rate.
+/// Bytes that were moved ahead of a rate. Its bucket has no capacity, so idle time earns no burst.
 #[derive(Debug, Default)]
-pub(super) struct Throttle(Mutex<Debt>);
-
-#[derive(Debug, Default)]
-struct Debt {
-    bytes: f64,
-    at: Duration,
-}
+pub(super) struct Throttle(Mutex<TokenBucket>);
 
 impl Throttle {
     /// Counts bytes, with `rate` per second from the last ones on.
     pub(super) fn charge(&self, bytes: usize, rate: u64, now: Duration) {
-        let mut debt = self.0.lock();
-        debt.settle(rate, now);
-        debt.bytes += bytes as f64;
+        let mut bucket = self.0.lock();
+        bucket.refill(now, rate as f64, 0.0);
+        bucket.take(bytes as f64);
     }
 
     /// How long to wait for the next bytes.
     pub(super) fn pause(&self, rate: u64, now: Duration) -> Duration {
-        let mut debt = self.0.lock();
-        debt.settle(rate, now);
-        let seconds = debt.bytes / rate.max(1) as f64;
-        let pause = Duration::from_secs_f64(seconds.min(PAUSE_MAX.as_secs_f64()));
+        let mut bucket = self.0.lock();
+        bucket.refill(now, rate as f64, 0.0);
+        let pause = bucket.time_until(0.0, rate.max(1) as f64).min(PAUSE_MAX);
         if pause < PAUSE_MIN { Duration::ZERO } else { pause }
-    }
-}
-
-impl Debt {
-    fn settle(&mut self, rate: u64, now: Duration) {
-        let paid = now.saturating_sub(self.at).as_secs_f64() * rate as f64;
-        self.bytes = (self.bytes - paid).max(0.0);
-        self.at = self.at.max(now);
     }
 }
 

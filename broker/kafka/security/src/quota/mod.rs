@@ -16,7 +16,6 @@
 mod controller_mutation_quota;
 mod quotas;
 mod rate;
-mod token_bucket;
 mod usage;
 
 pub use controller_mutation_quota::ControllerMutationQuota;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use strandline_metadata::{Metadata, QuotaEntity};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::clock::Clock;
+use strandline_resources::TokenBucket;
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{
     CONTROLLER_QUOTA_WINDOW_NUM, CONTROLLER_QUOTA_WINDOW_SIZE_SECONDS, QUOTA_WINDOW_NUM,
@@ -16,7 +17,6 @@ use strandline_settings::broker_settings::{
 
 use super::controller_mutation_quota::ControllerMutationQuota;
 use super::rate::{Rate, Windows};
-use super::token_bucket::TokenBucket;
 use super::usage::{Key, Usage};
 
 /// The longest pause, whatever a client has used: its connection stays open meanwhile.
@@ -182,9 +182,10 @@ impl Quotas {
         let take = |amount: f64| {
             let waits = charge.shares().map(|Share { limit, key }| {
                 self.mutations.change(key, now, windows.span(), |bucket| {
-                    bucket.refill(windows, now, limit);
+                    // As in KIP-599, it holds what the limit gives in all windows.
+                    bucket.refill(now, limit, windows.span().as_secs_f64() * limit);
                     bucket.take(amount);
-                    bucket.wait(limit)
+                    bucket.time_until(0.0, limit)
                 })
             });
             waits.max().unwrap_or_default().min(PAUSE_MAX)
