@@ -5,6 +5,9 @@ use strandline_harness::workspace;
 
 const LIST: &str = "broker/capabilities/erasure/src/caches.rs";
 
+/// It holds nothing itself. The files that use it are listed instead.
+const LIBRARY: &str = "broker/common/cache/";
+
 const FOLDERS: [&str; 4] = ["broker/", "metadata/", "tiering/", "transport/"];
 
 pub(crate) fn check() -> Result<Vec<String>> {
@@ -13,6 +16,7 @@ pub(crate) fn check() -> Result<Vec<String>> {
     let sources = files.iter().filter_map(|path| path.to_str()).filter(|path| {
         path.ends_with(".rs")
             && path.contains("/src/")
+            && !path.starts_with(LIBRARY)
             && FOLDERS.iter().any(|folder| path.starts_with(folder))
     });
     let mut complaints = Vec::new();
@@ -27,7 +31,8 @@ pub(crate) fn check() -> Result<Vec<String>> {
 fn declares_cache(line: &str) -> bool {
     let mut words =
         line.split(|letter: char| !letter.is_alphanumeric()).skip_while(|it| *it != "struct");
-    line.contains("CacheBuilder::new") || words.nth(1).is_some_and(|name| name.ends_with("Cache"))
+    let is_built = line.contains("CacheBuilder::new") || line.contains("BoundedCache::new");
+    is_built || words.nth(1).is_some_and(|name| name.ends_with("Cache"))
 }
 
 #[cfg(test)]
@@ -36,8 +41,12 @@ mod tests {
 
     #[test]
     fn caches_are_found_by_their_type_or_their_builder() {
-        for line in ["pub(crate) struct TailCache {", "struct Cache<K>(K);", "CacheBuilder::new(9)"]
-        {
+        for line in [
+            "pub(crate) struct TailCache {",
+            "struct Cache<K>(K);",
+            "CacheBuilder::new(9)",
+            "BoundedCache::new(9)",
+        ] {
             assert!(declares_cache(line), "{line}");
         }
         for line in ["struct Cached {", "struct CacheOptions {", "    cache: TailCache,"] {

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
 use object_store::ObjectStore;
 use parking_lot::Mutex;
+use strandline_cache::BoundedCache;
 use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::spawn_owned;
 use tokio::sync::{OnceCell, Semaphore, oneshot};
 
-use super::bounded_cache::BoundedCache;
 use super::slot::{Slot, Slots};
 use crate::budget::{Budget, Reservation};
 use crate::cache::{Chunk, ChunkCache, ChunkKey, FoyerChunkCache, remove_directory};

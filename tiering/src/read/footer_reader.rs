@@ -6,9 +6,9 @@ use bytes::Bytes;
 use object_store::ObjectStore;
 use object_store::path::Path;
 use parking_lot::Mutex;
+use strandline_cache::BoundedCache;
 use strandline_protocol::{TopicPartition, Uuid};
 
-use super::bounded_cache::BoundedCache;
 use super::chunk_reader::ChunkReader;
 use super::single_flight::{Flight, SingleFlight};
 use crate::budget::Reservation;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
+use strandline_cache::BoundedCache;
 use strandline_protocol::record_batch::CLOCK_LEAD_MAX_MS;
 use strandline_protocol::{TopicPartition, Uuid};
 
-use super::bounded_cache::BoundedCache;
 use super::single_flight::SingleFlight;
 use crate::damaged::DamagedObjects;
 use crate::error::{TierError, reread_if_corrupt};

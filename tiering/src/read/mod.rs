@@ -13,7 +13,6 @@
 //! with the checksum in the manifest entry, and a page with the checksum in its parent, whose root
 //! is in the metadata.
 
-pub(crate) mod bounded_cache;
 mod chunk_reader;
 mod footer_reader;
 mod manifest_reader;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use parking_lot::Mutex;
+use strandline_cache::BoundedCache;
 use strandline_log::Dirtiness;
 use strandline_log::compaction::{Compacted, first_record_offset};
 use strandline_protocol::{TopicPartition, Uuid};
@@ -22,7 +23,6 @@ use crate::manifest::Manifest;
 use crate::manifest_log::ManifestState;
 use crate::merge::{MergeOutcome, rewrite};
 use crate::read::ManifestReader;
-use crate::read::bounded_cache::BoundedCache;
 
 /// The objects whose first record is remembered.
 const FIRST_RECORDS_MAX: usize = 16_384;

@@ -17,8 +17,11 @@
 //! | `broker/log/src/partition/epochs.rs` | the offsets of leader epochs |
 //! | `broker/log/src/store/footer_cache.rs` | the indexes of journal files |
 //! | `broker/server/src/api/fetch/session.rs` | the positions of consumers |
-//! | `tiering/src/read/bounded_cache.rs` | manifests and the indexes of objects |
+//! | `tiering/src/read/chunk_reader.rs` | the keys of chunks that have bypassed the chunk cache |
+//! | `tiering/src/read/footer_reader.rs` | the indexes of objects |
+//! | `tiering/src/read/manifest_reader.rs` | manifests |
 //! | `tiering/src/store/credential_cache.rs` | credentials for the bucket |
+//! | `tiering/src/tier/replacing.rs` | the offset of the first record of objects |
 
 use std::path::Path;
 use std::sync::Arc;

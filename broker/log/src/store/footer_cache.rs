@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use strandline_cache::BoundedCache;
 
 use super::files::JournalFile;
 use super::footer_outline::{Outline, WantedRuns};
@@ -13,95 +14,83 @@ use crate::disk::{Disk, DiskFile, ReadFailure, read_exact_at};
 use crate::format::footer::{FileIndex, TRAILER_LEN, Trailer};
 use crate::format::{JournalId, crc32c};
 
-/// When a footer was used last that is nowhere else.
-const HELD: u64 = u64::MAX;
-
+/// The cache.
 #[derive(Debug)]
-struct Entry<T> {
-    value: Arc<T>,
-    bytes: usize,
-    used: u64,
+pub(crate) struct FooterCache(Mutex<Entries>);
+
+/// All are by file number. The newest outline and footer stay even if they exceed the budget, so that
+/// they are not read again for every fetch.
+#[derive(Debug)]
+struct Entries {
+    budget: usize,
+    /// Footers that are nowhere else, with their sizes.
+    held: HashMap<u64, (Arc<FileIndex>, usize)>,
+    /// Of the footers that were read from the disk. They take at most half of the budget.
+    outlines: BoundedCache<u64, Arc<Outline>>,
+    /// They get the rest of the budget.
+    footers: BoundedCache<u64, Arc<FileIndex>>,
 }
 
-/// Values by file number.
-#[derive(Debug)]
-struct Cached<T> {
-    entries: HashMap<u64, Entry<T>>,
-    bytes: usize,
-    clock: u64,
-}
-
-impl<T> Cached<T> {
-    fn new() -> Mutex<Self> {
-        Mutex::new(Self { entries: HashMap::new(), bytes: 0, clock: 0 })
+impl Entries {
+    fn bytes_beside_footers(&self) -> usize {
+        self.outlines.weight() + self.held.values().map(|(_, bytes)| bytes).sum::<usize>()
     }
 
-    fn get(&mut self, file: u64) -> Option<Arc<T>> {
-        self.clock += 1;
-        let entry = self.entries.get_mut(&file)?;
-        entry.used = self.clock.max(entry.used);
-        Some(Arc::clone(&entry.value))
+    fn room_for_footers(&self) -> usize {
+        self.budget.saturating_sub(self.bytes_beside_footers())
     }
 
-    /// Adds an entry; the ones used longest ago make room.
-    fn put(&mut self, file: u64, entry: Entry<T>, budget: usize) {
-        self.remove(file);
-        self.clock += 1;
-        self.bytes += entry.bytes;
-        self.entries.insert(file, Entry { used: self.clock.max(entry.used), ..entry });
-        while self.bytes > budget && self.entries.len() > 1 {
-            let others = self.entries.iter().filter(|(_, entry)| entry.used < HELD);
-            let Some((&oldest, _)) = others.min_by_key(|(_, entry)| entry.used) else {
-                break;
-            };
-            self.remove(oldest);
-        }
+    fn put_footer(&mut self, index: Arc<FileIndex>) {
+        let (room, bytes) = (self.room_for_footers(), index.memory());
+        self.footers.resize(if self.held.is_empty() { room.max(bytes) } else { room });
+        self.footers.insert(index.file_number(), index, bytes);
+    }
+
+    fn put_outline(&mut self, file: u64, outline: Outline) {
+        let bytes = outline.memory();
+        self.outlines.resize(bytes.max(self.budget / 2));
+        self.outlines.insert(file, Arc::new(outline), bytes);
     }
 
     fn remove(&mut self, file: u64) {
-        self.bytes -= self.entries.remove(&file).map_or(0, |entry| entry.bytes);
+        self.held.remove(&file);
+        self.outlines.remove(&file);
+        self.footers.remove(&file);
     }
-}
-
-/// The cache.
-#[derive(Debug)]
-pub(crate) struct FooterCache {
-    budget: usize,
-    footers: Mutex<Cached<FileIndex>>,
-    /// Of the footers that were read from the disk. They take at most half of the budget.
-    outlines: Mutex<Cached<Outline>>,
 }
 
 impl FooterCache {
     pub(crate) fn new(budget: usize) -> Self {
-        Self { budget, footers: Cached::new(), outlines: Cached::new() }
+        let (outlines, footers) = (BoundedCache::new(0), BoundedCache::new(0));
+        Self(Mutex::new(Entries { budget, held: HashMap::new(), outlines, footers }))
     }
 
     /// The footer of a file, if it is in memory.
     pub(crate) fn cached(&self, file: u64) -> Option<Arc<FileIndex>> {
-        self.footers.lock().get(file)
+        let mut entries = self.0.lock();
+        let held = entries.held.get(&file).map(|(index, _)| Arc::clone(index));
+        held.or_else(|| entries.footers.get(&file))
     }
 
     /// Adds a footer, which replaces any earlier one of its file.
     pub(crate) fn insert(&self, index: Arc<FileIndex>) {
-        self.outlines.lock().remove(index.file_number());
-        self.put(index, 0);
+        let mut entries = self.0.lock();
+        entries.remove(index.file_number());
+        entries.put_footer(index);
     }
 
     /// Adds a footer that is not written yet: it stays until it is inserted.
     pub(crate) fn hold(&self, index: Arc<FileIndex>) {
-        self.put(index, HELD);
-    }
-
-    fn put(&self, value: Arc<FileIndex>, used: u64) {
-        let budget = self.budget.saturating_sub(self.outlines.lock().bytes);
-        let file = value.file_number();
-        self.footers.lock().put(file, Entry { bytes: value.memory(), value, used }, budget);
+        let (file, bytes) = (index.file_number(), index.memory());
+        let mut entries = self.0.lock();
+        entries.remove(file);
+        entries.held.insert(file, (index, bytes));
+        let room = entries.room_for_footers();
+        entries.footers.resize(room);
     }
 
     pub(crate) fn remove(&self, file: u64) {
-        self.outlines.lock().remove(file);
-        self.footers.lock().remove(file);
+        self.0.lock().remove(file);
     }
 
     /// A footer with at least the wanted runs, unless the whole footer has to be read for that.
@@ -112,7 +101,7 @@ impl FooterCache {
         wanted: &WantedRuns,
     ) -> Option<Arc<FileIndex>> {
         self.cached(file.number).or_else(|| {
-            let outline = self.outlines.lock().get(file.number)?;
+            let outline = self.0.lock().outlines.get(&file.number)?;
             outline.read(&*file.reader(disk).ok()?, wanted).map(Arc::new)
         })
     }
@@ -139,18 +128,18 @@ impl FooterCache {
             }
             let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the footer is damaged");
             let Stored { index, body, position } = read?.ok_or_else(|| failed(damaged()))?;
-            let value = Arc::new(Outline::new(&index, &body, position));
-            let outline = Entry { bytes: value.memory(), value, used: 0 };
-            self.outlines.lock().put(file.number, outline, self.budget / 2);
+            let outline = Outline::new(&index, &body, position);
             let index = Arc::new(index);
-            self.put(Arc::clone(&index), 0);
+            let mut entries = self.0.lock();
+            entries.put_outline(file.number, outline);
+            entries.put_footer(Arc::clone(&index));
             return Ok(index);
         }
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        let outlines = self.outlines.lock().bytes;
-        outlines + self.footers.lock().bytes
+        let entries = self.0.lock();
+        entries.bytes_beside_footers() + entries.footers.weight()
     }
 }
 

@@ -1,37 +1,30 @@
 //! The results of recent hashes.
 
-use std::collections::HashMap;
-
 use strandline_auth::ScramCredential;
+use strandline_cache::BoundedCache;
 
-/// Entries in each of the two generations.
-const GENERATION_MAX: usize = 8_192;
+const ENTRIES_MAX: usize = 16_384;
 
 /// An HMAC of everything that a result depends on. Passwords themselves are never kept.
 pub(super) type Fingerprint = [u8; 32];
 
-/// Forgets the entries that were not used during a whole generation.
-#[derive(Default)]
-pub(super) struct Cache {
-    young: HashMap<Fingerprint, ScramCredential>,
-    old: HashMap<Fingerprint, ScramCredential>,
+pub(super) struct Cache(BoundedCache<Fingerprint, ScramCredential>);
+
+impl Default for Cache {
+    fn default() -> Self {
+        Self(BoundedCache::new(ENTRIES_MAX))
+    }
 }
 
 impl Cache {
     pub(super) fn get(&mut self, key: &Fingerprint) -> Option<ScramCredential> {
-        if let Some(hashed) = self.old.remove(key) {
-            self.insert(*key, hashed);
-        }
-        self.young.get(key).cloned()
+        self.0.get(key)
     }
 
     pub(super) fn insert(&mut self, key: Fingerprint, hashed: ScramCredential) {
-        if self.young.len() >= GENERATION_MAX {
-            self.old = std::mem::take(&mut self.young);
-        }
         // Only the stored key is compared, and a client chooses the length of its salt.
-        self.young
-            .insert(key, ScramCredential { salt: Vec::new(), server_key: Vec::new(), ..hashed });
+        let hashed = ScramCredential { salt: Vec::new(), server_key: Vec::new(), ..hashed };
+        self.0.insert(key, hashed, 1);
     }
 }
 
@@ -53,10 +46,10 @@ mod tests {
         let hashed = ScramCredential::generate(ScramHash::Sha256, "pw", 1);
         let mut cache = Cache::default();
         cache.insert([0; 32], hashed.clone());
-        for _ in 0..3 * GENERATION_MAX {
+        for _ in 0..2 * ENTRIES_MAX {
             cache.insert(random_bytes(), hashed.clone());
             assert!(cache.get(&[0; 32]).unwrap().is_same(&hashed));
-            assert!(cache.young.len() + cache.old.len() <= 2 * GENERATION_MAX);
+            assert!(cache.0.weight() <= ENTRIES_MAX);
         }
     }
 }
