@@ -10,6 +10,7 @@ use serde_json::Value;
 pub(super) use strandline_admin::answer::assignment;
 use strandline_admin::terminal::escaped;
 use strandline_client::ClientError;
+use unicode_width::UnicodeWidthStr as _;
 
 use super::arguments::{BOOTSTRAP, DataFormat};
 
@@ -89,14 +90,19 @@ pub(super) fn table(format: DataFormat, columns: &[&str], rows: &[Vec<Value>]) -
     let texts = rows.iter().map(|row| row.iter().map(cell).collect());
     let heading = columns.iter().map(|column| (*column).to_owned()).collect();
     let lines: Vec<Vec<String>> = std::iter::once(heading).chain(texts).collect();
-    let width = |at: usize| lines.iter().map(|line| line[at].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..columns.len()).map(width).collect();
-    for cells in &lines {
-        let cells = cells.iter().zip(&widths);
-        let cells: Vec<_> = cells.map(|(cell, width)| format!("{cell:<width$}")).collect();
-        line(cells.join("  ").trim_end())?;
-    }
-    Ok(())
+    aligned(&lines).try_for_each(line)
+}
+
+/// Pads the cells to the columns that they take in a terminal, where a character takes up to two.
+fn aligned(lines: &[Vec<String>]) -> impl Iterator<Item = String> {
+    let width = |at: usize| lines.iter().map(|line| line[at].width()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..lines[0].len()).map(width).collect();
+    lines.iter().map(move |cells| {
+        let padded =
+            |(cell, width): (&String, &usize)| cell.clone() + &" ".repeat(width - cell.width());
+        let cells: Vec<_> = cells.iter().zip(&widths).map(padded).collect();
+        cells.join("  ").trim_end().to_owned()
+    })
 }
 
 /// The rows of a table as JSON.
@@ -192,4 +198,16 @@ pub(super) fn bootstrap_option(bootstrap: &str) -> String {
         return String::new();
     }
     format!(" -b {bootstrap}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wide_and_combining_characters_keep_the_columns_aligned() {
+        let lines =
+            ["GROUP", "日本", "gru\u{308}n"].map(|name| vec![name.to_owned(), "x".to_owned()]);
+        assert_eq!(Vec::from_iter(aligned(&lines)), ["GROUP  x", "日本   x", "gru\u{308}n   x"]);
+    }
 }
