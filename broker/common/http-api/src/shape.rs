@@ -165,20 +165,21 @@ macro_rules! objects {
     )*};
 }
 
-/// Declares enums that are one word in JSON.
+/// Declares enums that are one word in JSON. If the last word is followed by `| other`, unknown words
+/// are read as that one.
 macro_rules! choices {
     ($(
         $(#[doc = $doc:literal])*
         enum $name:ident {$(
             $(#[doc = $word_doc:literal])*
-            $variant:ident = $word:literal,
+            $variant:ident = $word:literal $(| $other:ident)?,
         )+}
     )*) => {$(
         $(#[doc = $doc])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
         pub enum $name {$(
             $(#[doc = $word_doc])*
-            #[serde(rename = $word)]
+            #[serde(rename = $word $(, $other)?)]
             $variant,
         )+}
 

@@ -4,8 +4,10 @@ use std::fmt;
 
 use crate::shape::{choices, objects};
 
+// A broker tells findings apart by their kind and subject, and reads every kind of a later release as
+// `job`. The findings of a new kind therefore need subjects that no other finding has.
 choices! {
-    /// What a finding is about.
+    /// What a finding is about. Later versions may add kinds, so treat an unknown one as `job`.
     enum HealthKind {
         /// The broker has not joined its cluster, or does not serve clients yet.
         Starting = "starting",
@@ -61,7 +63,7 @@ choices! {
         /// Events are missing in the audit log.
         Audit = "audit",
         /// Another background job keeps failing, or hangs.
-        Job = "job",
+        Job = "job" | other,
     }
 
     /// How urgent a finding is.
@@ -237,5 +239,21 @@ impl HealthFinding {
 impl fmt::Display for HealthFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}. {}", self.description(), self.remedy)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_finding_of_an_unknown_kind_keeps_its_severity_and_text() {
+        let known = HealthKind::Offline.finding("problem", "affects", "remedy");
+        let mut json = serde_json::json!(known);
+        assert_eq!(json["kind"], "offline");
+        json["kind"] = "of_a_later_release".into();
+        let expected = HealthFinding { kind: HealthKind::Job, ..known };
+        assert_eq!(serde_json::from_str::<HealthFinding>(&json.to_string()).unwrap(), expected);
+        assert_eq!(serde_json::from_value::<HealthFinding>(json).unwrap(), expected);
     }
 }
