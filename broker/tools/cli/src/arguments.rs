@@ -136,7 +136,6 @@ pub(super) enum Command {
     /// Inspect and drop the Iceberg tables of topics, and connect query engines to them
     Table(Table),
     /// Create and list restore points, which are the backups of the cluster
-    #[command(alias = "backup")]
     RestorePoint(RestorePoint),
     /// Restore a whole cluster from its object store, to the newest state or to an earlier time
     ///

@@ -171,7 +171,7 @@ pub(super) fn tombstones(setting: Setting<'_>) -> Result<()> {
     }
     wait_until("compaction has removed the tombstone of a topic without a table", TIMEOUT, || {
         ["state", "control"].iter().try_for_each(|topic| site.produce(topic, "kept:2"))?;
-        Ok(site.run("consume control --key gone --all-partitions --output json")?.trim().is_empty())
+        Ok(site.run("consume control --key gone --output json")?.trim().is_empty())
     })?;
     site.set("state", "table.mode=raw")?;
     site.has_values("state", &["2"])?;

@@ -46,9 +46,6 @@ pub(crate) struct Consume {
     pub(crate) group: Option<String>,
     #[command(flatten)]
     pub(crate) filter: Filter,
-    /// Accepted for compatibility; --key always reads all partitions
-    #[arg(long, hide = true, requires = "key", conflicts_with = "partition")]
-    pub(crate) all_partitions: bool,
     /// With --key, print only its newest committed record; fails if there is none, or it is a
     /// tombstone
     #[arg(long, requires = "key", conflicts_with_all = [
