@@ -72,8 +72,7 @@ pub(crate) struct Replica {
     pub(crate) high_watermark: i64,
     pub(crate) local_bytes: u64,
     pub(crate) tiered_bytes: u64,
-    /// `None` from a broker of an older version.
-    pub(crate) local_start: Option<i64>,
+    pub(crate) local_start: i64,
     pub(crate) tiered_end: i64,
 }
 
@@ -178,7 +177,7 @@ impl Usages {
             high_watermark: partition.high_watermark(),
             local_bytes: log.size_bytes(),
             tiered_bytes: tiered.map_or(0, |range| range.bytes),
-            local_start: Some(log.local_log_start_offset()),
+            local_start: log.local_log_start_offset(),
             tiered_end: tiered.map_or(0, |range| range.end_offset),
         }
     }

@@ -68,8 +68,10 @@ impl Transport for Http {
             let (status, body) = self.exchange(request.timeout(route.timeout)).await?;
             match status {
                 StatusCode::NO_CONTENT => Ok(Value::Null),
-                _ if status.is_success() => serde_json::from_slice(&body).map_err(|_| self.older()),
-                StatusCode::NOT_FOUND if body.is_empty() => Err(self.older()),
+                _ if status.is_success() => {
+                    serde_json::from_slice(&body).map_err(|_| self.not_json())
+                }
+                StatusCode::NOT_FOUND if body.is_empty() => Err(self.not_json()),
                 _ => Err(self.problem(status, &body)),
             }
         })
@@ -82,7 +84,7 @@ impl Transport for Http {
             let request = request.header(CONTENT_TYPE, "application/json").body(body);
             let (status, body) = self.exchange(request.timeout(PAGE_TIMEOUT)).await?;
             let body = if status == StatusCode::NO_CONTENT { b"null" } else { &body[..] };
-            Ok((status.as_u16(), serde_json::from_slice(body).map_err(|_| self.older())?))
+            Ok((status.as_u16(), serde_json::from_slice(body).map_err(|_| self.not_json())?))
         })
     }
 }
@@ -111,7 +113,7 @@ impl Http {
         format!("{}://{self}", if self.security.tls.is_some() { "https" } else { "http" })
     }
 
-    /// A page that the broker renders, such as `/status`. Brokers of every version have these.
+    /// A page of plain text, such as `/version`.
     pub async fn page(&self, path: &str) -> Result<String> {
         let request = self.request("GET", path).await?.timeout(PAGE_TIMEOUT);
         match self.exchange(request).await? {
@@ -186,14 +188,9 @@ impl Http {
         }
     }
 
-    /// Whether `problem` says that the broker predates `/v1`.
-    pub fn is_older(&self, problem: &Problem) -> bool {
-        *problem == self.older()
-    }
-
-    fn older(&self) -> Problem {
+    fn not_json(&self) -> Problem {
         Code::Unavailable.because(format!(
-            "invalid response from {self}: expected JSON; the broker may be older than this CLI"
+            "invalid response from {self}: expected JSON from the admin port of Strandline 0.9.0 or later"
         ))
     }
 

@@ -243,11 +243,11 @@ pub(crate) async fn partitions_on(
     let mut found = Vec::new();
     loop {
         let answer = client.request(&request).await?;
-        // An earlier version takes it for a name, and can list only the caller's own topics.
-        if answer.topics.iter().any(|topic| topic.name.as_deref() == Some(EVERY_TOPIC)) {
-            request.topics.clear();
-            continue;
-        }
+        // Another kind of broker takes it for a name. Its answer must not pass for an empty broker.
+        ensure!(
+            answer.topics.iter().all(|topic| topic.name.as_deref() != Some(EVERY_TOPIC)),
+            "cannot list the partitions of broker {node}: that needs Strandline 0.9.0 or later"
+        );
         for topic in answer.topics {
             let name = topic.name.unwrap_or_default();
             let own = topic.partitions.into_iter().filter(|it| it.replica_nodes.contains(&node));

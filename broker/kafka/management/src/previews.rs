@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Error, Result};
 use bytes::Bytes;
-use strandline_admin_api::types::{DeletingChange, DeletionPreview, Loss, PreviewDeletion};
-use strandline_admin_api::{Code, Problem};
+use strandline_admin_api::types::{DeletingChange, DeletionPreview, Loss};
 use strandline_client::Client;
 use strandline_protocol::messages::IncrementalAlterConfigsRequest;
 use strandline_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
@@ -21,7 +20,7 @@ pub const ALTER: i8 = 1;
 pub const EMPTY: i8 = 2;
 pub const DELETE: i8 = 3;
 
-/// What a change would do. Apache Kafka and older brokers do not tell, and leave it empty.
+/// What a change would do. Apache Kafka does not tell, and leaves it empty.
 #[derive(Debug, Default)]
 pub struct Preview {
     pub losses: Vec<Loss>,
@@ -88,19 +87,6 @@ pub async fn preview(
     });
     let DeletionPreview { losses, warnings } = serde_json::from_slice(&answer.preview)?;
     Ok(Preview { losses, warnings, refusals: refusals.collect() })
-}
-
-/// The same over the admin API. An older broker refuses the field `dry_run`, and is asked without it.
-pub async fn request(
-    admin: &strandline_admin_api::Client,
-    request: PreviewDeletion,
-) -> Result<DeletionPreview, Problem> {
-    match admin.call(request.clone()).await {
-        Err(problem) if problem.code == Code::Invalid && request.dry_run.is_some() => {
-            admin.call(PreviewDeletion { dry_run: None, ..request }).await
-        }
-        answer => answer,
-    }
 }
 
 /// The field `Preview` of the response.

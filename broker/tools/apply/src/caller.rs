@@ -8,8 +8,8 @@ use strandline_admin_api::{Client, Code};
 /// was sent with a password.
 pub async fn identify(admin: &Client, login: Option<&str>) -> Result<Identity> {
     match admin.call(GetIdentity {}).await {
-        // An older broker lacks the route, and a user without rights on topics may not use it.
-        Err(problem) if matches!(problem.code, Code::NotFound | Code::Forbidden) => {
+        // A user without rights on topics may not ask.
+        Err(problem) if problem.code == Code::Forbidden => {
             let login = login.unwrap_or_default();
             let (tenant, user) = login.split_once('/').unzip();
             let (tenant, user) = (tenant.map(str::to_owned), user.unwrap_or(login).to_owned());

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use strandline_admin_api::Code;
 use strandline_admin_api::types::{DeleteCertificate, ListCertificates, RegisterCertificate};
 use strandline_auth::ClientCertificate;
 
@@ -84,13 +83,10 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
     Ok(changes)
 }
 
-/// Null if there are none, so that older versions can apply the file.
+/// Null if there are none, which leaves the section out of the file.
 pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
-    let listed = match target.admin.all(ListCertificates::default()).await {
-        // An older broker lacks the route.
-        Err(problem) if problem.code == Code::NotFound => Vec::new(),
-        listed => listed.context("cannot list certificates")?,
-    };
+    let listed = target.admin.all(ListCertificates::default()).await;
+    let listed = listed.context("cannot list certificates")?;
     let active = listed.into_iter().filter(|it| it.user.is_some());
     let items: Vec<_> = active.map(|it| json!({ "user": it.user, "pem": it.pem })).collect();
     Ok(if items.is_empty() { Value::Null } else { items.into() })

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use serde::Serialize;
 use serde_json::Value;
 use strandline_admin_api::types::{Loss, PreviewDeletion};
-use strandline_admin_api::{Client, Code, Endpoint, Problem, Route};
+use strandline_admin_api::{Client, Endpoint, Problem, Route};
 
 use crate::order::Stage;
 use crate::schemas;
@@ -94,15 +94,9 @@ impl Change {
     pub(crate) async fn check(&mut self, admin: &Client, is_dry_run: bool) -> Result<(), Problem> {
         if let Some(request) = self.preview.take() {
             let request = PreviewDeletion { dry_run: is_dry_run.then_some(true), ..request };
-            match strandline_admin::previews::request(admin, request).await {
-                // An older broker has no previews.
-                Err(problem) if problem.code == Code::NotFound => {}
-                preview => {
-                    let preview = preview?;
-                    self.losses = preview.losses;
-                    self.warnings = preview.warnings;
-                }
-            }
+            let preview = admin.call(request).await?;
+            self.losses = preview.losses;
+            self.warnings = preview.warnings;
         }
         for (route, request) in &self.checks {
             admin.send(route, request.clone()).await?;

@@ -131,12 +131,8 @@ async fn note_pins(
             continue;
         }
         let name = &change.name;
-        let pins =
-            match target.admin.call(GetTenantPins { tenant: name.clone(), broker: None }).await {
-                // An older broker lacks the route.
-                Err(problem) if problem.code == Code::NotFound => continue,
-                pins => pins.context("cannot check the pinned certificates")?,
-            };
+        let pins = target.admin.call(GetTenantPins { tenant: name.clone(), broker: None }).await;
+        let pins = pins.context("cannot check the pinned certificates")?;
         let refusing =
             declared.iter().find(|it| it.name == *name && it.value.accept_pinned != Some(true));
         if let Some(entry) = refusing.filter(|_| !pins.certificates.is_empty()) {

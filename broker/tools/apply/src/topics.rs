@@ -8,7 +8,6 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use strandline_admin::configs::plain_value;
 use strandline_admin::previews::warning_of_creation;
-use strandline_admin_api::Code;
 use strandline_admin_api::types::{
     self, AddPartitions, AlterTopicConfigs, CheckTopic, CreateTopic, DeleteTopic, DeletingChange,
     LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics, PreviewDeletion,
@@ -225,14 +224,7 @@ fn configure(
 
 async fn list(target: Target<'_>) -> Result<BTreeMap<String, types::Topic>> {
     // A broker without a majority would otherwise list what it knew last, which may match the file.
-    let topics =
-        match target.admin.all(ListTopics { current: Some(true), ..Default::default() }).await {
-            // An older broker lacks the parameter.
-            Err(problem) if problem.code == Code::Invalid => {
-                target.admin.all(ListTopics::default()).await
-            }
-            topics => topics,
-        };
+    let topics = target.admin.all(ListTopics { current: Some(true), ..Default::default() }).await;
     let own = topics.context("cannot list topics")?.into_iter().filter(|topic| !topic.is_internal);
     Ok(own.map(|topic| (topic.name.clone(), topic)).collect())
 }

@@ -23,8 +23,6 @@ pub(crate) async fn validate(
     let changes_rights = changes.iter().any(|it| it.kind == acls::KIND);
     let checks = stream::iter(changes).map(async |change| {
         match change.check(target.admin, target.is_dry_run).await {
-            // An older broker lacks some of the checks.
-            Err(problem) if problem.code == Code::NotFound => Ok(()),
             Err(problem) if problem.code == Code::Forbidden && changes_rights => Ok(()),
             Err(_) if changes_rules && !change.is_deletion() => Ok(()),
             checked => checked.with_context(|| {

@@ -1,21 +1,18 @@
 //! Finds the admin port that a command talks to.
 
-use std::fmt::Display;
 use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde::Serialize;
 use strandline_admin_api::types::GetIdentity;
-use strandline_admin_api::{Client, Code, Http, Problem};
+use strandline_admin_api::{Client, Code, Http};
 use strandline_client::{Connection, Login, Security, bootstrap_addresses};
 use strandline_protocol::messages::DescribeClusterRequest;
 use strandline_settings::ADMIN_VARIABLE;
 
-use super::arguments::{ADMIN, AdminTarget, Bootstrap, CommandConfig, DataFormat};
-use super::output::text;
+use super::arguments::{ADMIN, AdminTarget, Bootstrap, CommandConfig};
 
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -139,24 +136,6 @@ impl AdminPort {
 
     pub(super) async fn is_ready(&self) -> bool {
         self.http.page("/readyz").await.is_ok()
-    }
-
-    /// Prints a page. A broker that predates `/v1`, as during an upgrade, renders it at `former_path`.
-    pub(super) async fn show(
-        &self,
-        page: &Result<impl Serialize + Display, Problem>,
-        former_path: &str,
-        format: DataFormat,
-    ) -> Result<()> {
-        let query = if format == DataFormat::Json { "?format=json" } else { "" };
-        Ok(text(&match page {
-            Err(problem) if self.http.is_older(problem) => {
-                self.http.page(&format!("{former_path}{query}")).await?
-            }
-            Err(problem) => return Err(problem.clone().into()),
-            Ok(page) if format == DataFormat::Json => serde_json::to_string(page)?,
-            Ok(page) => page.to_string(),
-        })?)
     }
 }
 

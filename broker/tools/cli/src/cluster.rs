@@ -19,7 +19,7 @@ use strandline_transport::Authority;
 use super::admin::AdminPort;
 use super::arguments::{Cluster, ClusterCommand, Configured, Consent, DataFormat};
 use super::directory_owner::give_to_owner;
-use super::output::{note, report, result, would};
+use super::output::{note, report, result, show_page, would};
 use super::server::settings;
 use super::{
     add_scram, can_stop, client, cluster_config, cluster_drain, join, recover, restore, user,
@@ -54,11 +54,11 @@ pub(super) fn run(arguments: Cluster) -> Result<ExitCode> {
         }
         ClusterCommand::Status { output, target } => client(async {
             let admin = AdminPort::of(&target).await?;
-            admin.show(&ClusterStatus::read(&admin).await, "/cluster", output.output).await
+            show_page(output.output, &ClusterStatus::read(&admin).await?)
         }),
         ClusterCommand::Moves { output, target } => client(async {
             let admin = AdminPort::of(&target).await?;
-            admin.show(&Moves::read(&admin).await, "/cluster/moves", output.output).await
+            show_page(output.output, &Moves::read(&admin).await?)
         }),
         ClusterCommand::Config(arguments) => client(cluster_config::run(arguments)),
         ClusterCommand::CanStop(arguments) => client(can_stop::run(arguments)),
@@ -174,8 +174,7 @@ async fn upgrade(admin: AdminPort, finalize: bool, format: DataFormat) -> Result
     let level = match finalize {
         true => admin.call(FinalizeLevel {}).await?,
         false if format == DataFormat::Text => {
-            let page = admin.call(GetLevel {}).await.map(|level| level.page(humane));
-            return admin.show(&page, "/cluster/level", format).await;
+            return show_page(format, &admin.call(GetLevel {}).await?.page(humane));
         }
         false => admin.call(GetLevel {}).await?,
     };

@@ -188,7 +188,7 @@ impl Bootstrap {
         let named = if address.is_none() { self.named()? } else { None };
         let admin = AdminPort::new(address, &self.config)?;
         let Some(brokers) = named else { return Ok(admin) };
-        // Brokers of an older version do not tell, and a port that is down fails the command anyway.
+        // A port that is down, or that refuses the login, fails the command anyway.
         let Ok(there) = strandline_registry::client::Client::new(&admin, None).cluster_id().await
         else {
             return Ok(admin);

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use strandline_admin::previews::{self, describe_records};
+use strandline_admin::previews::describe_records;
 use strandline_admin_api::Client;
 use strandline_admin_api::types::{
     DeletingChange, EraseTopic, Erasure, ErasureState, GetErasure, ListErasures, PreviewDeletion,
@@ -110,7 +110,7 @@ async fn show_losses(admin: &Client, names: impl Iterator<Item = &String>) -> bo
             dry_run: Some(true),
             ..Default::default()
         };
-        for loss in previews::request(admin, request).await.unwrap_or_default().losses {
+        for loss in admin.call(request).await.unwrap_or_default().losses {
             note(format!("{} An erasure cannot be undone.", describe_records(&loss)));
             has_records = true;
         }

@@ -3,9 +3,11 @@
 //! All text is [`escaped`] here, so commands need not know which of their words others have chosen.
 //! Only the contents of records are printed elsewhere.
 
+use std::fmt::Display;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
+use serde::Serialize;
 use serde_json::Value;
 pub(super) use strandline_admin::answer::assignment;
 use strandline_admin::terminal::escaped;
@@ -110,6 +112,17 @@ pub(super) fn objects(columns: &[&str], rows: &[Vec<Value>]) -> Value {
     let key = |column: &&str| column.to_ascii_lowercase().replace([' ', '-'], "_");
     let object = |row: &Vec<Value>| columns.iter().map(key).zip(row.iter().cloned()).collect();
     Value::Array(rows.iter().map(object).collect())
+}
+
+/// Prints a page as text, or as JSON on one line.
+pub(super) fn show_page(
+    format: DataFormat,
+    page: &(impl Serialize + Display),
+) -> anyhow::Result<()> {
+    Ok(text(&match format {
+        DataFormat::Json => serde_json::to_string(page)?,
+        DataFormat::Text => page.to_string(),
+    })?)
 }
 
 /// Prints a value as JSON.

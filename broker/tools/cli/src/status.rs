@@ -10,6 +10,7 @@ use strandline_admin_api::types::{BrokerState, GetCluster};
 use super::admin::AdminPort;
 use super::arguments::{Bootstrap, Status};
 use super::command_config::check_same_cluster;
+use super::output::show_page;
 use super::routes;
 
 pub(super) async fn run(arguments: Status) -> Result<()> {
@@ -19,19 +20,18 @@ pub(super) async fn run(arguments: Status) -> Result<()> {
     // A tenant's user may not see a broker, but has a report of its own.
     let is_forbidden = page.as_ref().is_err_and(|problem| problem.code == Code::Forbidden);
     let own = if is_forbidden { HealthPage::read(&admin).await.ok() } else { None };
-    match &own {
-        Some(own) => admin.show(&Ok(own), "", format).await?,
-        None => admin.show(&page, "/status", format).await?,
-    }
+    let health = if let Some(own) = own {
+        show_page(format, &own)?;
+        own.health
+    } else {
+        let page = page?;
+        show_page(format, &page)?;
+        page.health
+    };
     if arguments.check_routes {
         Box::pin(check_routes(&arguments.bootstrap, &admin)).await?;
     }
-    if arguments.check {
-        let health = own.map(|own| own.health).or_else(|| page.ok()?.health);
-        let health =
-            health.context("the broker is older than this CLI, and has no health report")?;
-        ensure!(health.is_healthy, "the cluster is not healthy");
-    }
+    ensure!(!arguments.check || health.is_healthy, "the cluster is not healthy");
     Ok(())
 }
 

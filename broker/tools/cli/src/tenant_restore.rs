@@ -19,8 +19,7 @@ pub(super) async fn run(admin: &AdminPort, arguments: arguments::TenantRestore) 
         let flag = if old_access { " --old-access" } else { "" };
         note(format!("If the restore is interrupted, repeat it with --at {at_ms}{flag}."));
     }
-    // A broker of an older version refuses a field that it does not know.
-    let old_access = old_access.then_some(true);
+    let old_access = Some(old_access);
     let started = admin.call(RestoreTenant { tenant, at_ms, keep, old_access, dry_run }).await?;
     let ended = follow(admin, started, Interrupt::Cancels).await?;
     restored(&ended, output.output)?;

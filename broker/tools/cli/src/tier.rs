@@ -17,7 +17,7 @@ use super::answer::check_partition;
 use super::arguments::{DataFormat, Tier, TierCommand};
 use super::copy_outcome::conclude;
 use super::operation::{Interrupt, follow};
-use super::output::{changed, line, note, report, table, would};
+use super::output::{changed, line, note, report, show_page, table, would};
 use super::{
     home, replication_bucket, tier_bucket, tier_cat, tier_cost, tier_drill, tier_recover,
     tier_setup, tier_stored,
@@ -88,7 +88,7 @@ pub(super) async fn run(arguments: Tier) -> Result<()> {
         }
         TierCommand::Snapshots { admin, .. } => {
             let admin = bootstrap.admin(admin).await?;
-            admin.show(&RestorePoints::read(&admin).await, "/tier/restore-points", format).await
+            show_page(format, &RestorePoints::read(&admin).await?)
         }
         TierCommand::Home { topic } => home::run(&bootstrap.connect().await?, &topic, format).await,
         TierCommand::Show { topic, partition } => {

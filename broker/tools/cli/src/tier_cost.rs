@@ -52,7 +52,7 @@ pub(super) async fn run(
             let rows = counted_requests(&jobs, &costs);
             costs.extend(rows);
         }
-        // A broker of an older version, or one that does not respond.
+        // A broker may not respond.
         Err(problem) => footprint.uncounted.push(format!("requests are only estimated: {problem}")),
     }
     let mut columns = vec!["TOPIC", "GB", "GB-PER-MONTH", "STORAGE", "REQUESTS", "TOTAL"];
@@ -150,7 +150,7 @@ fn note_prices(Prices { storage, put, get, transfer }: &Prices) {
 }
 
 async fn note_zones(admin: &AdminPort) {
-    // Brokers of an older version do not count it.
+    // It is only a note, so a broker that does not respond does not fail the command.
     let mut zones = admin.all(ListZoneCosts::default()).await.unwrap_or_default();
     // The total has these requests already.
     zones.retain(|kind| kind.traffic != REPLICATION_STORE);
@@ -204,7 +204,6 @@ async fn traffic(admin: &AdminPort, format: DataFormat, kinds: &[ZoneCost]) -> R
         note(format!("in total: {:.2} a month\n", kinds.iter().map(|kind| kind.cost).sum::<f64>()));
         match admin.call(GetZoneSavings {}).await {
             Ok(estimate) => savings(format, estimate)?,
-            // Brokers of an older version do not count by topic.
             Err(problem) => note(format!("The savings by topic are unknown: {problem}")),
         }
     }

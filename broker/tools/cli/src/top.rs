@@ -99,7 +99,7 @@ async fn read(admin: &Client) -> Result<(Counters, Vec<GroupLag>)> {
     tokio::time::timeout(TIMEOUT, reading).await.ok().context("a broker does not respond")?
 }
 
-/// `None` if the user may not see it, or the broker is of an older version.
+/// `None` if the user may not see it, or the broker does not answer.
 async fn read_traffic(admin: &Client, sees_brokers: &mut bool) -> Option<ClusterTraffic> {
     if !*sees_brokers {
         return None;

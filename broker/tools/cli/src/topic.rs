@@ -46,7 +46,7 @@ pub(super) async fn run(arguments: Topic) -> Result<()> {
     let made = |made: StoredTopic| {
         // A closed pipe must not hide that the topic is incomplete.
         let printed = report(format, &json!(made), made.to_string());
-        conclude(&made.outcome(), "topic", INCOMPLETE_ADVICE)?;
+        conclude(&made.outcome, "topic", INCOMPLETE_ADVICE)?;
         Ok(printed?)
     };
     match command {

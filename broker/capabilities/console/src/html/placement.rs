@@ -15,10 +15,10 @@ const PARTS: [(&str, &str); 3] = [
 /// A bar from the start of the log to its high watermark.
 pub(crate) fn bar(leader: &Replica) -> Markup {
     let (start, end) = (leader.start, leader.high_watermark);
-    let Some(local_start) = leader.local_start.filter(|_| start < end) else {
+    if start >= end {
         return html! {};
-    };
-    let local_start = local_start.clamp(start, end);
+    }
+    let local_start = leader.local_start.clamp(start, end);
     let borders = [start, local_start, leader.tiered_end.clamp(local_start, end), end];
     let parts = PARTS.iter().zip(borders.windows(2)).filter(|(_, part)| part[0] < part[1]);
     let texts =

@@ -235,18 +235,9 @@ impl CloneTopic {
 }
 
 impl StoredTopic {
-    /// What it lacks, also if an older broker has only counted the `missing` offsets.
-    pub fn outcome(&self) -> CopyOutcome {
-        let mut outcome = self.outcome.clone();
-        if outcome.gaps.is_empty() {
-            outcome.add_lost(&self.name, self.missing);
-        }
-        outcome
-    }
-
     /// The whole report as one text, for a page. It is the error if the topic is incomplete.
     pub fn summary(&self) -> Result<String, String> {
-        let outcome = self.outcome();
+        let outcome = &self.outcome;
         let gaps: String = outcome.gaps.iter().flat_map(|gap| [". ", &gap.detail]).collect();
         match outcome.failure("topic") {
             None => Ok(format!("{self}{gaps}")),

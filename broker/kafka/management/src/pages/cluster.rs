@@ -35,7 +35,7 @@ impl ClusterStatus {
             rack: broker.rack.clone(),
         });
         Ok(Self {
-            health: cluster.health.clone(),
+            health: cluster.health.clone().unwrap_or_default(),
             traffic,
             broker: cluster.broker,
             cluster_id: cluster.cluster_id.clone(),
@@ -89,9 +89,8 @@ pub struct ClusterStatus {
     clocks: Vec<String>,
     /// What is left of an upgrade.
     upgrade: Option<String>,
-    /// `None` from a broker of an older version, which has only the lists above.
-    health: Option<Health>,
-    /// `None` from a broker that is starting, or of an older version.
+    health: Health,
+    /// `None` from a broker that is starting.
     traffic: Option<ClusterTraffic>,
 }
 
@@ -146,41 +145,35 @@ impl fmt::Display for ClusterStatus {
                 "{id:>6}  {address:<width$} {state:<8} {metadata:<9} {behind:>7}  {partitions:>10}  {groups:>5}%{slot}{release}"
             )?;
         }
-        if let Some(health) = &self.health {
-            writeln!(f)?;
-            self.traffic.iter().try_for_each(|rates| traffic::write(f, rates))?;
-            match health.recovery_point_seconds {
-                Some(0) => writeln!(
-                    f,
-                    "recovery    the object store has all acknowledged records of tiered topics"
-                )?,
-                Some(age) => {
-                    let age = crate::units::duration(age as f64);
-                    writeln!(
-                        f,
-                        "recovery    the object store has all records of tiered topics but those of the last {age}"
-                    )?;
-                }
-                None if health.is_recovery_point_unknown => writeln!(
-                    f,
-                    "recovery    unknown: not every partition has a leader that has confirmed what the object store has"
-                )?,
-                None => {}
-            }
-            if let Some(age) = health.restore_point_age_seconds {
+        let health = &self.health;
+        writeln!(f)?;
+        self.traffic.iter().try_for_each(|rates| traffic::write(f, rates))?;
+        match health.recovery_point_seconds {
+            Some(0) => writeln!(
+                f,
+                "recovery    the object store has all acknowledged records of tiered topics"
+            )?,
+            Some(age) => {
                 let age = crate::units::duration(age as f64);
                 writeln!(
                     f,
-                    "restore     offsets and transactions would go back {age}; records written and deleted since may not return"
+                    "recovery    the object store has all records of tiered topics but those of the last {age}"
                 )?;
             }
-            health::write(f, health)?;
-        } else {
-            let faults = [&self.offline, &self.refusing_writes, &self.replacements, &self.clocks];
-            for line in self.majority.iter().chain(faults.into_iter().flatten()) {
-                writeln!(f, "\n{line}")?;
-            }
+            None if health.is_recovery_point_unknown => writeln!(
+                f,
+                "recovery    unknown: not every partition has a leader that has confirmed what the object store has"
+            )?,
+            None => {}
         }
+        if let Some(age) = health.restore_point_age_seconds {
+            let age = crate::units::duration(age as f64);
+            writeln!(
+                f,
+                "restore     offsets and transactions would go back {age}; records written and deleted since may not return"
+            )?;
+        }
+        health::write(f, health)?;
         self.upgrade.iter().try_for_each(|page| write!(f, "\n{page}"))
     }
 }

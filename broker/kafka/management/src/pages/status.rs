@@ -5,7 +5,7 @@ use std::fmt::{self, Write as _};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use strandline_admin_api::types::{BrokerStatus, GetHealth, GetStatus, Health};
-use strandline_admin_api::{Client, Code, Result, counted};
+use strandline_admin_api::{Client, Result, counted};
 
 use super::health;
 use crate::units::duration;
@@ -18,17 +18,13 @@ fn bytes(figure: Option<u64>) -> String {
 #[derive(Debug)]
 pub struct StatusPage {
     status: BrokerStatus,
-    /// `None` from a broker of an older version.
-    pub health: Option<Health>,
+    pub health: Health,
 }
 
 impl StatusPage {
     pub async fn read(api: &Client) -> Result<Self> {
         let status = api.call(GetStatus::default()).await?;
-        let health = match api.call(GetHealth {}).await {
-            Err(problem) if problem.code == Code::NotFound => None,
-            health => Some(health?),
-        };
+        let health = api.call(GetHealth {}).await?;
         Ok(Self { status, health })
     }
 }
@@ -37,23 +33,7 @@ impl fmt::Display for StatusPage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let status = &self.status;
         writeln!(f, "up {}", duration(status.uptime_ms as f64 / 1e3))?;
-        if let Some(health) = &self.health {
-            health::write(f, health)?;
-        } else {
-            let BrokerStatus {
-                bucket_problems,
-                clock_problems,
-                erasure_problems,
-                table_problems,
-                ..
-            } = status;
-            for line in [bucket_problems, clock_problems, erasure_problems, table_problems]
-                .into_iter()
-                .flatten()
-            {
-                writeln!(f, "problem     {line}")?;
-            }
-        }
+        health::write(f, &self.health)?;
         f.write_str(&figures(status))
     }
 }
@@ -254,7 +234,7 @@ mod tests {
             warnings: Some(vec!["WARN disk is slow".to_owned()]),
             ..BrokerStatus::default()
         };
-        let page = StatusPage { status, health: None }.to_string();
+        let page = StatusPage { status, health: Health::default() }.to_string();
         assert!(page.contains("Fetch 500.0 ms (1 request)"), "{page}");
         assert!(page.contains("  WARN disk is slow"), "{page}");
         assert!(page.contains("  the store is unavailable"), "{page}");

@@ -52,8 +52,9 @@ pub(super) async fn list(cx: &Session, request: ListOperations) -> Result<Page<O
             operations.insert(operation.id.clone(), operation);
         }
     }
-    let operations = operations.into_values().filter(|it| is_for_visitor(cx, it));
-    Ok(request.page(operations, |it: &Operation| format!("{:019} {}", it.started_ms, it.id)))
+    Ok(request.page(operations.into_values(), |it: &Operation| {
+        format!("{:019} {}", it.started_ms, it.id)
+    }))
 }
 
 pub(super) async fn get(cx: &Session, request: GetOperation) -> Result<Operation> {
@@ -70,7 +71,7 @@ pub(super) async fn get(cx: &Session, request: GetOperation) -> Result<Operation
     if let Some(broker) = elsewhere(cx, &id, record.as_ref())? {
         let peer = cx.on(broker);
         match tokio::time::timeout(wait + BROKER_TIMEOUT, peer.call(request)).await {
-            Ok(Ok(found)) if is_for_visitor(cx, &found) => return Ok(found),
+            Ok(Ok(found)) => return Ok(found),
             Ok(Err(problem)) if record.is_none() => return Err(problem),
             Err(_) if record.is_none() => {
                 return Err(Code::Unavailable.because(format!("broker {broker} does not respond")));
@@ -134,12 +135,6 @@ fn elsewhere(cx: &Session, id: &str, record: Option<&Operation>) -> Result<Optio
         None => broker_of(id),
     };
     Ok(broker.filter(|broker| *broker != cx.process.node_id))
-}
-
-/// A broker of an older version shows the operator's operations to a tenant too.
-fn is_for_visitor(cx: &Session, operation: &Operation) -> bool {
-    let tenant = cx.visitor.tenant();
-    tenant.is_none() || operation.tenant.as_deref() == Some(tenant.name())
 }
 
 fn local(cx: &Session, id: &str) -> Result<Option<Arc<Entry>>> {
