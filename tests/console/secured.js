@@ -77,7 +77,7 @@ module.exports = {
       await alice.open(`/console/${page}`);
       await alice.submit(button, fields, 403);
     }
-    assert.equal((await alice.page.request.get("/cluster")).status(), 401, "a session is no login for the other routes");
+    assert.equal((await alice.page.request.get("/v1/cluster")).status(), 401, "a session is no login for the other routes");
     await alice.leave();
   },
 

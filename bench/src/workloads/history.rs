@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3Builder;
 use object_store::{GetOptions, ObjectMeta, ObjectStore as _};
-use strandline_harness::http::get_ok;
+use strandline_harness::http;
 use strandline_harness::minio::{ACCESS_KEY, Minio, SECRET_KEY};
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
@@ -117,10 +117,12 @@ impl Tiered {
 
     /// Keys of the segments of a topic.
     pub(super) fn segments(&self, topic: &str) -> Result<Vec<String>> {
-        let listed = get_ok(&self.admin, &format!("/tier/objects?topic={topic}"))?;
-        let live = listed.lines().filter(|line| line.split(' ').nth(2) == Some("segment"));
-        let keys = live.flat_map(|line| line.split(' ')).filter(|word| word.ends_with(".segment"));
-        Ok(keys.map(str::to_owned).collect())
+        let segments = http::segments(&self.admin, topic)?;
+        Ok(segments
+            .iter()
+            .filter_map(|segment| segment["key"].as_str())
+            .map(str::to_owned)
+            .collect())
     }
 }
 

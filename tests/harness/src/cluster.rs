@@ -382,6 +382,15 @@ impl Cluster {
         http::get_ok(self.admin_address(node)?, path)
     }
 
+    /// The output of a command that asks the admin port of a broker, such as `cluster status`.
+    ///
+    /// # Errors
+    /// When it fails.
+    pub fn ask(&self, node: i32, words: &str) -> Result<String> {
+        let command = Broker::command_line()?.args(words.split(' '));
+        command.args(["--admin", self.admin_address(node)?]).output()
+    }
+
     /// The text of `/metrics` of all live brokers.
     ///
     /// # Errors

@@ -4,7 +4,8 @@ use std::io::{BufRead, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
 
 /// Status and body of `GET http://address/path`.
 ///
@@ -156,6 +157,28 @@ pub fn get_ok(address: &str, path: &str) -> Result<String> {
         (200, body) => Ok(body),
         (status, body) => bail!("GET {path}: {status} {body}"),
     }
+}
+
+/// All items of a list of the admin API. `path` has no parameter `limit`.
+///
+/// # Errors
+/// As [`get_ok`], and when the list is longer than the largest page.
+pub fn list(address: &str, path: &str) -> Result<Vec<Value>> {
+    let separator = if path.contains('?') { '&' } else { '?' };
+    let page = get_ok(address, &format!("{path}{separator}limit=10000"))?;
+    let mut page: Value = serde_json::from_str(&page)?;
+    ensure!(page["next"].is_null(), "GET {path}: the list has more than one page");
+    Ok(serde_json::from_value(page["items"].take())?)
+}
+
+/// The segments that a topic has in the object store, as `/v1/tier/objects` describes them.
+///
+/// # Errors
+/// As [`list`].
+pub fn segments(address: &str, topic: &str) -> Result<Vec<Value>> {
+    let mut objects = list(address, &format!("/v1/tier/objects?topic={topic}"))?;
+    objects.retain(|object| object["used_as"] == "segment");
+    Ok(objects)
 }
 
 /// The sum of all series of a Prometheus metric whose labels contain every one of `labels`

@@ -21,7 +21,7 @@ pub(super) fn run(run: &mut Run, site: &mut Site) {
         linked_topic(site),
     );
     run.check("commands on the broker's machine need no login", local_commands(site));
-    run.check("admin.anonymous opens the older routes", anonymous_access(site));
+    run.check("admin.anonymous opens the admin API", anonymous_access(site));
     run.check("a listed network gets the names in the metrics", listed_network(site));
 }
 
@@ -169,8 +169,7 @@ fn anonymous_access(site: &mut Site) -> Result<()> {
         Ok(site.broker.lines().iter().any(|line| line.contains("admin.anonymous is set")))
     })?;
     let api = site.anonymous();
-    let cloned = api.send("POST /topics/clone?source=secret&name=open", "")?;
-    ensure!(cloned.status == 200, "{cloned:?}");
+    api.expect(201, "POST /v1/topics/secret/clone", &json!({ "name": "open" }))?;
     site.user("admin").get("/v1/topics")?;
     api.expect(401, "PUT /v1/users/intruder", &json!({ "password": "other" }))?;
     api.with("Origin: https://shop.example").expect(403, "GET /v1/cluster", &Value::Null).map(drop)

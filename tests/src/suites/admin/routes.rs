@@ -5,43 +5,11 @@ use serde_json::{Map, Value, json};
 
 use super::site::{SECRET, Site};
 
-/// The routes that predate `/v1`, each with its body and the request that it stands for.
-const OLDER: [(&str, &str, &str); 22] = [
-    ("GET /status", "", "GetStatus"),
-    ("GET /cluster", "", "GetCluster"),
-    ("GET /cluster/moves", "", "ListMoves"),
-    ("GET /cluster/level", "", "GetLevel"),
-    ("POST /cluster/level", "", "FinalizeLevel"),
-    ("GET /tenants", "", "ListTenants"),
-    ("GET /tenants/NAME", "", "ListTenantResources"),
-    ("POST /topics/clone?source=NAME&name=copy", "", "CloneTopic"),
-    ("POST /topics/undelete?name=NAME", "", "UndeleteTopic"),
-    ("GET /tier/objects?topic=NAME", "", "ListObjects"),
-    ("GET /tier/verify?topic=NAME", "", "VerifyTier"),
-    ("GET /tier/cost", "", "ListCosts"),
-    ("POST /tier/adopt", "", "AdoptStore"),
-    ("GET /tier/restore-points", "", "ListRestorePoints"),
-    ("POST /tier/restore-points", "", "CreateRestorePoint"),
-    ("POST /tier/move", r#"{"url": "URL"}"#, "MoveTier"),
-    ("DELETE /tier/move", "", "CancelTierMove"),
-    ("GET /links", "", "ListLinks"),
-    ("POST /links/NAME", r#"{"bootstrap.servers": "SOURCE"}"#, "SetLink"),
-    ("DELETE /links/NAME", "", "DeleteLink"),
-    (
-        "POST /links/NAME/failback",
-        r#"{"topic": "NAME", "topic_id": [0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,9], "action": "close"}"#,
-        "FailBack",
-    ),
-    ("POST /links/topics/NAME/open?force=true", "", "OpenTopic"),
-];
-
 #[derive(Debug)]
 pub(super) struct Request {
     /// Method and URL.
     pub(super) line: String,
     pub(super) body: String,
-    /// Its name in the document.
-    pub(super) operation: String,
     pub(super) rights: Vec<String>,
 }
 
@@ -60,16 +28,6 @@ pub(super) fn requests(site: &Site, name: &str) -> Result<Vec<Request>> {
         for (method, operation) in methods.as_object().context("no methods")? {
             requests.push(examples.request(&method.to_uppercase(), path, operation)?);
         }
-    }
-    let fill = |text: &str| {
-        let text = text.replace("NAME", name).replace("SOURCE", site.source.bootstrap());
-        text.replace("URL", &examples.url())
-    };
-    for (line, body, operation) in OLDER {
-        let same = requests.iter().find(|request| request.operation == operation);
-        let rights = same.context(operation)?.rights.clone();
-        let (line, body, operation) = (fill(line), fill(body), operation.to_owned());
-        requests.push(Request { line, body, operation, rights });
     }
     Ok(requests)
 }
@@ -99,7 +57,6 @@ impl Examples<'_> {
         Ok(Request {
             line: format!("{method} {path}{query}"),
             body,
-            operation: serde_json::from_value(operation["operationId"].clone())?,
             rights: serde_json::from_value(operation["x-rights"].clone())?,
         })
     }

@@ -49,7 +49,7 @@ fn no_majority(cluster: &mut Cluster) -> Result<()> {
     wait_for_no_controller(cluster, survivor)?;
     let (status, text) = http::get(cluster.admin_address(survivor)?, "/readyz")?;
     ensure!(status == 503 && text.contains("no majority"), "/readyz answers {status}: {text}");
-    let page = cluster.admin(survivor, "/cluster")?;
+    let page = cluster.ask(survivor, "cluster status")?;
     let down = page.lines().filter(|line| line.split_whitespace().nth(2) == Some("down")).count();
     ensure!(down == 2 && page.contains("strandline cluster recover"), "{page}");
     cluster.kill(survivor)
@@ -93,7 +93,7 @@ fn offline(cluster: &mut Cluster) -> Result<()> {
         let text = cluster.admin(node, "/metrics")?;
         let count = http::metric_sum(&text, "strandline_partitions_offline", &[]);
         ensure!(count == 1.0, "broker {node} counts {count} partitions without a leader");
-        let page = cluster.admin(node, "/cluster")?;
+        let page = cluster.ask(node, "cluster status")?;
         let is_named = |line: &str| line.contains("no leader") && line.contains("alone-0");
         ensure!(page.lines().any(is_named), "{page}");
     }

@@ -140,7 +140,7 @@ pub(super) fn fast_clock(cluster: &mut Cluster) -> Result<()> {
         std::thread::sleep(Duration::from_millis(20));
     }
     for node in NODES {
-        let page = cluster.admin(node, "/cluster")?;
+        let page = cluster.ask(node, "cluster status")?;
         let is_named = |line: &str| {
             line.contains("on broker 1, ") && line.contains("days ahead of most others")
         };

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use strandline_harness::batch::batch_at;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::bulk::produce_to_all;
-use strandline_harness::http::{get_ok, post};
+use strandline_harness::http::{self, get_ok, post};
 use strandline_harness::latency::LatencyProxy;
 use strandline_harness::minio::Minio;
 use strandline_harness::wait::wait_until;
@@ -67,8 +67,7 @@ fn write_segments(broker: &Broker, topic: &str, partitions: i32, retention: &str
     wire.create_topic(topic, partitions, &[SEALED_SOON, ("retention.ms", retention)])?;
     write_all(&mut wire, topic, partitions)?;
     wait_until("the segments are uploaded", TIMEOUT, || {
-        let objects = get_ok(broker.admin(), &format!("/tier/objects?topic={topic}"))?;
-        Ok(objects.matches(".segment").count() >= usize::try_from(partitions)?)
+        Ok(http::segments(broker.admin(), topic)?.len() >= usize::try_from(partitions)?)
     })
 }
 

@@ -17,7 +17,7 @@ use rand::RngExt as _;
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::clients::{Client, Span, Topic};
 use strandline_harness::command::Cmd;
-use strandline_harness::http::{get_ok, metric_sum};
+use strandline_harness::http::{self, metric_sum};
 use strandline_harness::process::Process;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
@@ -92,12 +92,9 @@ fn strandline(broker: &Broker, arguments: &[&str]) -> Result<Cmd> {
 }
 
 fn is_uploaded(broker: &Broker, records: u64) -> Result<bool> {
-    let objects = get_ok(broker.admin(), "/tier/objects?topic=source")?;
-    let uploaded: i64 = objects
-        .lines()
-        .filter_map(|line| line.split(' ').collect::<Vec<_>>().get(2..5).map(<[&str]>::to_vec))
-        .filter(|words| words[0] == "segment")
-        .filter_map(|words| Some(words[2].parse::<i64>().ok()? - words[1].parse::<i64>().ok()?))
+    let uploaded: i64 = http::segments(broker.admin(), "source")?
+        .iter()
+        .filter_map(|segment| Some(segment["end"].as_i64()? - segment["start"].as_i64()?))
         .sum();
     let written = metric_sum(&broker.metrics()?, "strandline_tier_upload_debt_bytes", &[]);
     Ok(written == 0.0 && uploaded == i64::try_from(records)?)

@@ -80,15 +80,14 @@ impl Admin {
 
     /// Waits until these topics are linked and lack nothing.
     pub(in crate::suites) fn wait_for_copies(&self, names: &[&str]) -> Result<()> {
-        let mut page = String::new();
+        let mut links = Vec::new();
         let copied = wait_until("the copies lack nothing", TIMEOUT, || {
-            page = http::get_ok(&self.0, "/links").unwrap_or_default();
-            let links: Vec<Value> = serde_json::from_str(&page).unwrap_or_default();
+            links = http::list(&self.0, "/v1/links").unwrap_or_default();
             let topics = links.iter().filter_map(|link| link["topics"].as_array()).flatten();
             let complete: Vec<_> = topics.filter(|topic| topic["lag"] == 0).collect();
             Ok(names.iter().all(|name| complete.iter().any(|topic| topic["topic"] == *name)))
         });
-        copied.context(page)
+        copied.context(Value::from(links))
     }
 }
 
@@ -96,8 +95,10 @@ impl Admin {
 pub(in crate::suites) fn wait_for_problem(cluster: &Cluster, part: &str) -> Result<()> {
     let mut pages: Vec<String> = Vec::new();
     let reported = wait_until(&format!("a link says `{part}`"), TIMEOUT, || {
-        pages =
-            cluster.live().map(|node| cluster.admin(node, "/links").unwrap_or_default()).collect();
+        pages = cluster
+            .live()
+            .map(|node| cluster.admin(node, "/v1/links").unwrap_or_default())
+            .collect();
         Ok(pages.iter().all(|page| page.contains(part)))
     });
     reported.context(pages.concat())

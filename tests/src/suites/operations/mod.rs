@@ -81,7 +81,7 @@ fn a_throttled_move_is_cancelled(_: &Run, stage: &mut Stage) -> Result<()> {
     ensure!(started.contains("Successfully started partition reassignment"), "{started}");
     let listed = stage.kafka("reassign.ReassignPartitionsCommand", &["--list"])?;
     ensure!(listed.contains("ballast-0: replicas: 3,1. adding: 3. removing: 1."), "{listed}");
-    let moves = stage.cluster.admin(2, "/cluster/moves")?;
+    let moves = stage.cluster.ask(2, "cluster moves")?;
     ensure!(moves.contains("ballast-0") && moves.contains("1 -> 3"), "{moves}");
     let cancelled = stage.reassign(topic, &[3], &["--cancel"])?;
     ensure!(cancelled.contains("Successfully cancelled partition reassignment"), "{cancelled}");
@@ -149,7 +149,7 @@ fn a_broker_is_drained_and_removed(_: &Run, stage: &mut Stage) -> Result<()> {
     stage.strandline("drain", 2)?;
     let left = stage.placements(TOPIC)?.iter().any(|now| now.replicas.contains(&2));
     ensure!(!left, "{:?}", stage.placements(TOPIC)?);
-    let moves = stage.cluster.admin(1, "/cluster/moves")?;
+    let moves = stage.cluster.ask(1, "cluster moves")?;
     ensure!(moves.contains("broker 2 is drained: nothing is left on it"), "{moves}");
     stage.cluster.stop_one(2)?;
     stage.strandline("remove", 2)?;

@@ -80,7 +80,7 @@ impl Stage {
     /// The brokers of the cluster are these, all of them up, and vote on the metadata.
     pub(in crate::suites) fn check_members(&self, brokers: &[i32]) -> Result<()> {
         self.wait_for("other brokers vote", |stage| {
-            let status = stage.cluster.admin(brokers[0], "/cluster")?;
+            let status = stage.cluster.ask(brokers[0], "cluster status")?;
             let rows = status.lines().filter(|line| line.contains("127.0.0.1"));
             let mut members: Vec<i32> = Vec::new();
             for row in rows {

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_harness::clients::{Client, Span};
 use strandline_harness::command::Cmd;
-use strandline_harness::http::{get_ok, metric_sum};
+use strandline_harness::http::metric_sum;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
@@ -250,7 +250,8 @@ impl Original {
         wait_until("the former cluster has stopped writing", TIMEOUT, || {
             Ok(metric_sum(&self.broker.metrics()?, "strandline_tier_blocked", &[]) > 0.0)
         })?;
-        let status = get_ok(self.broker.admin(), "/status")?;
+        let status =
+            Broker::command_line()?.args(["status", "--admin", self.broker.admin()]).output()?;
         ensure!(status.contains("was restored"), "it says: {status}");
         self.broker.kill()?;
         let clone = [

@@ -9,7 +9,7 @@ use rand::rngs::SmallRng;
 use serde_json::Value;
 use strandline_client::LATEST;
 use strandline_harness::broker::BrokerOptions;
-use strandline_harness::http::get_ok;
+use strandline_harness::http;
 
 use super::transact::{PRODUCERS, draw_outcome};
 use super::{Done, Needs, Operation, Role};
@@ -152,7 +152,7 @@ pub(super) fn follow_source(world: &mut World) -> Result<()> {
 
 /// What `link status` shows, without the second that it takes to measure rates.
 pub(super) fn links(world: &World) -> Result<Vec<Value>> {
-    Ok(serde_json::from_str(&get_ok(&world.cluster.any().admin(), "/links")?)?)
+    http::list(&world.cluster.any().admin(), "/v1/links")
 }
 
 pub(super) fn status_of(world: &World, name: &str) -> Result<Option<Value>> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
-use strandline_harness::http::get_ok;
+use strandline_harness::http;
 
 use super::evict::evict;
 use super::{Done, Needs, Operation, Role};
@@ -61,10 +61,9 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
 
 /// The number of segment objects of the first partition that end above `offset`.
 fn objects_above(world: &World, name: &str, offset: i64) -> Result<usize> {
-    let listed = get_ok(&world.cluster.any().admin(), &format!("/tier/objects?topic={name}"))?;
-    let is_new = |line: &&str| match line.split(' ').collect::<Vec<_>>()[..] {
-        [_, "0", "segment", _, end, ..] => end.parse().is_ok_and(|end: i64| end > offset),
-        _ => false,
-    };
-    Ok(listed.lines().filter(is_new).count())
+    let segments = http::segments(&world.cluster.any().admin(), name)?;
+    Ok(segments
+        .iter()
+        .filter(|segment| segment["partition"] == 0 && segment["end"].as_i64() > Some(offset))
+        .count())
 }
