@@ -40,6 +40,7 @@ pub(crate) mod proposal_queue;
 pub(crate) mod proposals;
 mod quorum_recovery;
 mod replacements;
+mod replay;
 mod restored;
 mod service;
 mod snapshot_trigger;

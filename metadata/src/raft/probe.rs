@@ -1,4 +1,4 @@
-//! Drives the durable log alone, for tests that cut the power under it.
+//! Drives the durable log alone, for tests that cut the power under it or replay it.
 
 use std::io;
 use std::path::Path;
@@ -8,10 +8,24 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, EntryPayload, LeaderId, RaftLogReader};
 
 use super::log_store::LogStore;
+use super::replay::replay;
 use super::types::{Entry, EntryBytes, LogId, Vote};
+use crate::records::RaftMembership;
+use crate::snapshot::{Capture, encode};
 
 const CHUNK_BYTES: usize = 256 << 10;
 const NODE_ID: u64 = 1;
+
+/// The level of the metadata in `dir` after all of its entries, and a snapshot of it without
+/// Raft's own state.
+///
+/// # Errors
+/// If the files are damaged, or an entry is unknown.
+pub fn replayed_snapshot(dir: &Path) -> io::Result<(i32, Vec<u8>)> {
+    let (image, _) = replay(dir)?;
+    let capture = Capture::take(&image, None, None, RaftMembership::default());
+    Ok((image.topology.level, encode(&capture)))
+}
 
 /// The log of one node, written by hand.
 #[derive(Debug)]
