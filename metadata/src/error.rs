@@ -1,12 +1,12 @@
 //! Errors of opening the metadata and of proposing commands.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::Uuid;
 
-use crate::level::UnsupportedLevel;
+use crate::level::{self, UnsupportedLevel};
 use crate::outcome::Refusal;
 
 /// No leader has confirmed that this node's image is current. It can be tried again.
@@ -47,6 +47,19 @@ pub enum MetadataError {
     /// Written by a build of another level.
     #[error(transparent)]
     Level(#[from] UnsupportedLevel),
+    /// The cluster must be migrated before this build can serve it, and that is not permitted.
+    #[error(
+        "the metadata is at level {level}, but this version runs only at level {} or higher. Either \
+         stop all brokers and start them with metadata.migrate=true, which cannot be undone, or \
+         first upgrade one broker at a time to 0.9.0 and run `strandline cluster upgrade \
+         --finalize`. Until then, the former version can still use this data directory; see \
+         docs/operations/upgrades.md",
+        level::RUNNABLE_MIN
+    )]
+    Outdated {
+        /// The level in the directory.
+        level: i32,
+    },
     /// The directory belongs to another cluster.
     #[error("the metadata belongs to cluster {found}, not to cluster {expected}")]
     ForeignCluster {
@@ -98,6 +111,19 @@ pub enum MetadataError {
     /// The first command was not accepted.
     #[error("cannot initialize the cluster")]
     Init(#[source] ProposeError),
+    /// The command that raises an outdated level was not accepted.
+    #[error("cannot migrate the metadata")]
+    Migration(#[source] ProposeError),
+}
+
+impl MetadataError {
+    /// The error for files in `dir` that cannot be opened.
+    pub(crate) fn opening(dir: &Path, source: io::Error) -> Self {
+        match source.get_ref().and_then(|error| error.downcast_ref::<UnsupportedLevel>()) {
+            Some(unsupported) => Self::Level(*unsupported),
+            None => Self::Io { dir: dir.to_path_buf(), source },
+        }
+    }
 }
 
 /// Why a command was not applied.

@@ -85,6 +85,6 @@ pub use options::{ClusterOptions, MetadataOptions, RaftTimers};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use raft::{
     AccessExceptions, QuorumRecovery, RestoredBy, RestoredMetadata, RestoredOffsets, directory_id,
-    has_log,
+    has_log, outdated_level,
 };
 pub use snapshot::reserve::AvailableSpace;

@@ -1,6 +1,7 @@
 //! [`Metadata`]: the handle through which a broker reads and changes the metadata.
 
 mod catch_up;
+mod migration;
 mod registration;
 mod simulated_group;
 
@@ -127,7 +128,8 @@ impl Metadata {
     /// Opens the directory, verifies log and snapshot, and returns when this node is in its group
     /// and everything that was committed is applied here. In a cluster that takes a majority of the voters.
     ///
-    /// The broker registers next ([`register`](Self::register)), before it serves anything.
+    /// It [migrates](MetadataOptions::migrates) an outdated cluster. The broker registers next
+    /// ([`register`](Self::register)), before it serves anything.
     ///
     /// # Errors
     /// When another process holds the directory, when anything that was acknowledged is missing or
@@ -177,6 +179,10 @@ impl Metadata {
         let inner = Inner { options, shared, caught_up: CaughtUp::default(), group };
         let metadata = Self { inner: Arc::new(inner), fence: None };
         metadata.init_cluster().await?;
+        if let Err(error) = metadata.migrate().await {
+            metadata.shutdown().await;
+            return Err(error);
+        }
         Ok(metadata)
     }
 

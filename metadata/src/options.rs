@@ -29,6 +29,9 @@ pub struct MetadataOptions {
     pub cluster_id: Option<Uuid>,
     /// The level of a new cluster.
     pub initial_level: i32,
+    /// Whether a level at which this build cannot run is raised. The link must then refuse every
+    /// node of an older version.
+    pub migrates: bool,
     /// A snapshot is taken when the log is longer than this and than twice the last snapshot.
     pub snapshot_log_bytes: u64,
     /// Bytes of commands that may wait for an entry.
@@ -122,6 +125,7 @@ impl MetadataOptions {
             incarnation,
             cluster_id: None,
             initial_level: crate::level::MAX,
+            migrates: false,
             snapshot_log_bytes: 64 << 20,
             queue_bytes: 16 << 20,
             available: AvailableSpace::default(),

@@ -10,6 +10,7 @@ mod kill;
 mod links;
 mod load;
 mod log_erasure;
+mod migration;
 mod support;
 mod surroundings;
 mod table_states;

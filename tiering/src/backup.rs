@@ -220,15 +220,14 @@ impl BackupStore {
         Ok(())
     }
 
-    /// Writes a tail object. `metadata_index` is the last entry that the writer has applied, and
-    /// `None` before level 4.
+    /// Writes a tail object. `metadata_index` is the last entry that the writer has applied.
     ///
     /// # Errors
     /// `Store` if the store fails.
     pub async fn put_tail(
         &self,
         tail: TailObject,
-        metadata_index: Option<i64>,
+        metadata_index: i64,
         created_ms: i64,
     ) -> Result<(), TierError> {
         // One task makes all uploads, and the checksums would limit its rate.
@@ -436,8 +435,10 @@ mod tests {
             tail.push(TailRange { partition, ..TailRange::default() }, batches);
         }
         assert_eq!(tail.bytes(), 33_000);
-        backup.put_tail(tail, Some(40), 1_000).await.unwrap();
-        backup.put_tail(TailObject::default(), None, 900).await.unwrap();
+        backup.put_tail(tail, 40, 1_000).await.unwrap();
+        // Before level 4, the name of a tail had no index.
+        let unindexed = backup.key(&format!("{:020}-{}.tail", 900, Uuid([6; 16])));
+        store.put(&unindexed, "x".into()).await.unwrap();
         backup.put_life(3, (Uuid([5; 16]), 17), 800).await.unwrap();
         let ends = vec![RestoreEnd {
             topic_id: Uuid([7; 16]),

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use strandline_metadata::records::ScramCredentialRecord;
 use strandline_metadata::{
-    ClusterOptions, Metadata, MetadataOptions, RaftTimers, Registration, level,
+    ClusterOptions, Metadata, MetadataError, MetadataOptions, RaftTimers, Registration, level,
+    outdated_level,
 };
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::SystemClock;
@@ -17,7 +18,7 @@ use strandline_settings::broker_settings::{
 };
 use strandline_settings::own_settings::{
     CLUSTER_ADVERTISED, CLUSTER_CERTIFICATES, CLUSTER_LISTENER, CLUSTER_REPLICATION_CONNECTIONS,
-    METADATA_INITIAL_LEVEL, METADATA_VOTERS,
+    METADATA_INITIAL_LEVEL, METADATA_MIGRATE, METADATA_VOTERS,
 };
 use strandline_settings::{Settings, split_host_port};
 use strandline_transport::{
@@ -136,6 +137,19 @@ pub(crate) fn initial_level(settings: &Settings) -> i32 {
     settings.get(&METADATA_INITIAL_LEVEL).unwrap_or(level::MAX)
 }
 
+/// Whether the metadata of this stopped broker is too old to run. Blocks, and changes no data.
+///
+/// # Errors
+/// If it is, and `metadata.migrate` is not set, or if the metadata cannot be read.
+pub fn must_migrate(settings: &Settings) -> Result<bool, StartError> {
+    match outdated_level(&settings.data_dir().join("metadata"))? {
+        Some(level) if !settings.get(&METADATA_MIGRATE) => {
+            Err(MetadataError::Outdated { level }.into())
+        }
+        outdated => Ok(outdated.is_some()),
+    }
+}
+
 /// Starts and stops the metadata of this broker alone, which makes a cluster of an empty data directory. Returns the id
 /// of the cluster: `wanted`, or a random one.
 pub(crate) async fn bootstrap(
@@ -147,6 +161,7 @@ pub(crate) async fn bootstrap(
     let options = MetadataOptions {
         cluster_id: wanted,
         initial_level: initial_level(settings),
+        migrates: must_migrate(settings)?,
         ..MetadataOptions::new(dir, settings.get(&NODE_ID), random_id())
     };
     let metadata = Metadata::start(options, Arc::new(SystemClock::default())).await?;
@@ -184,13 +199,16 @@ pub(crate) fn options(
     process: &Process,
     incarnation: Uuid,
     join: watch::Receiver<Vec<String>>,
+    migrates: bool,
 ) -> Result<Option<ClusterOptions>, StartError> {
     let settings = &process.settings;
     if settings.get(&CLUSTER_LISTENER).is_none() {
         return Ok(None);
     }
+    // An older broker that still runs would serve at the old level, and could not apply the migration.
+    let lowest_level = if migrates { level::MAX } else { level::RUNNABLE_MIN };
     Ok(Some(ClusterOptions {
-        link: process.environment.link(settings, incarnation)?,
+        link: process.environment.link(settings, incarnation, lowest_level)?,
         address: advertised_address(settings)?,
         join,
         voters: usize::try_from(settings.get(&METADATA_VOTERS)).unwrap_or(3),
@@ -200,8 +218,12 @@ pub(crate) fn options(
     }))
 }
 
-/// Opens the ports for other brokers.
-pub(crate) fn listen(settings: &Settings, incarnation: Uuid) -> Result<QuicLink, StartError> {
+/// Opens the ports for the other brokers that support `lowest_level` or a higher one.
+pub(crate) fn listen(
+    settings: &Settings,
+    incarnation: Uuid,
+    lowest_level: i32,
+) -> Result<QuicLink, StartError> {
     let (listener, node_id) = (settings.get(&CLUSTER_LISTENER), settings.get(&NODE_ID));
     let certificates = open_certificates(settings)?;
     if u64::try_from(node_id) != Ok(certificates.node()) {
@@ -215,7 +237,7 @@ pub(crate) fn listen(settings: &Settings, incarnation: Uuid) -> Result<QuicLink,
     let directory = settings.data_dir().join("metadata");
     let directory_id = strandline_metadata::directory_id(&directory, incarnation)
         .map_err(|source| StartError::Directory { dir: directory, source })?;
-    let identity = Identity { incarnation, directory_id, levels: level::MIN..=level::MAX };
+    let identity = Identity { incarnation, directory_id, levels: lowest_level..=level::MAX };
     let bulk_threads = usize::try_from(settings.get(&CLUSTER_REPLICATION_CONNECTIONS)).unwrap_or(1);
     Ok(QuicLink::start(QuicOptions { listen, certificates, identity, bulk_threads })?)
 }

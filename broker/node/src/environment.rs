@@ -27,11 +27,16 @@ pub trait Environment: Debug + Send + Sync {
         settings: &'a Settings,
     ) -> BoxFuture<'a, Result<Vec<BoundListener>, StartError>>;
 
-    /// Listens for other brokers at `cluster.listener`.
+    /// Listens for other brokers at `cluster.listener`. They must support `lowest_level` or a higher one.
     ///
     /// # Errors
     /// If the certificates or the ports cannot be used.
-    fn link(&self, settings: &Settings, incarnation: Uuid) -> Result<Arc<dyn Link>, StartError>;
+    fn link(
+        &self,
+        settings: &Settings,
+        incarnation: Uuid,
+        lowest_level: i32,
+    ) -> Result<Arc<dyn Link>, StartError>;
 
     fn data_directory(&self, dir: &Path) -> DataDirectory;
 
@@ -90,8 +95,13 @@ impl Environment for System {
         })
     }
 
-    fn link(&self, settings: &Settings, incarnation: Uuid) -> Result<Arc<dyn Link>, StartError> {
-        Ok(Arc::new(cluster::listen(settings, incarnation)?))
+    fn link(
+        &self,
+        settings: &Settings,
+        incarnation: Uuid,
+        lowest_level: i32,
+    ) -> Result<Arc<dyn Link>, StartError> {
+        Ok(Arc::new(cluster::listen(settings, incarnation, lowest_level)?))
     }
 
     fn data_directory(&self, dir: &Path) -> DataDirectory {

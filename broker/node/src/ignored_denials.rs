@@ -8,7 +8,7 @@ use strandline_admin::acls::DENY;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_auth::Mechanism;
 use strandline_broker::api::{SecurityProtocol, security_protocol};
-use strandline_metadata::{Acls, Metadata, level};
+use strandline_metadata::{Acls, Metadata};
 use strandline_security::GroupsClaim;
 use strandline_settings::broker_settings::AUTHORIZER_CLASS_NAME;
 use strandline_settings::listeners::{ADMIN, HTTP};
@@ -111,10 +111,6 @@ struct Cause {
 impl HealthSource for IgnoredDenials {
     fn local_findings(&self) -> Vec<HealthFinding> {
         let topology = self.metadata.topology();
-        // At a lower level, the setting would make the broker refuse all tokens that have groups.
-        if topology.level < level::TOKEN_GROUPS {
-            return Vec::new();
-        }
         let mut findings = Vec::new();
         for cause in [self.missing_setting(), self.unseen_claim()].into_iter().flatten() {
             let owners = topology.owning_tenants().into_iter().chain([""]);

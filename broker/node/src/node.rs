@@ -26,7 +26,7 @@ use crate::stages::{
     Joined, Outputs, Process, Replicas, Serving, StoreServices, prepare_directory, reachable,
 };
 use crate::tenant_endpoint::check_tenant_listener;
-use crate::{Environment, StartError, System};
+use crate::{Environment, StartError, System, cluster};
 
 /// How long the jobs of one phase may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -78,6 +78,8 @@ impl Node {
         check_tenant_listener(&settings)?;
         prepare_directory(&settings)?;
         let (mut bound, clock) = (environment.bind(&settings).await?, environment.clock());
+        // After the previous process has exited, and before anything is written.
+        let migrates = cluster::must_migrate(&settings)?;
         let audit = Audit::open(&settings, Arc::clone(&clock));
         let (audit, audit_lines) = audit.map_err(StartError::Audit)?;
         let discovery = Discovery::open(&settings, Arc::clone(&clock)).await?;
@@ -93,7 +95,8 @@ impl Node {
         let authenticators = bound.iter().filter_map(|it| it.listener().authenticator.clone());
         process.authenticators.lock().extend(authenticators);
         let http = HttpPorts::open(&process, &bound).await?;
-        let joined = Box::pin(Joined::start(&process, discovery, authorizer, audit)).await?;
+        let joined =
+            Box::pin(Joined::start(&process, discovery, authorizer, audit, migrates)).await?;
         let replicas = Box::pin(Replicas::start(&process, &joined, &bound)).await?;
         let store = StoreServices::start(&process, &joined, &replicas).await;
         let listeners = bound.iter().map(|it| (it.listener().name.clone(), it.listener().bound));

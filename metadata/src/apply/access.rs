@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Image;
-use super::limits::Limits;
+use super::limits::{LIMITS, Limits};
 use crate::Limit;
 use crate::image::{AclRule, Acls, QuotaEntity, Quotas, ResourcePattern};
 use crate::outcome::{Outcome, Refusal, Reply};
@@ -12,7 +12,7 @@ use crate::records::{AclRecord, AddAcls, RemoveAcls, SetQuotas};
 
 impl Image {
     pub(super) fn add_acls(&mut self, command: &AddAcls) -> Outcome {
-        let limits = self.limits();
+        let limits = &LIMITS;
         if command.acls.is_empty() || !command.acls.iter().all(|record| is_valid(record, limits)) {
             return Err(Refusal::Malformed);
         }
@@ -65,7 +65,7 @@ impl Image {
     }
 
     pub(super) fn set_quotas(&mut self, command: &SetQuotas) -> Outcome {
-        let limits = self.limits();
+        let limits = &LIMITS;
         let entity = QuotaEntity::of(command).ok_or(Refusal::Malformed)?;
         let fits = |text: &str| text.len() <= limits.access_text;
         let is_valid = entity.parts().into_iter().flatten().all(fits)
@@ -127,7 +127,7 @@ mod tests {
             assert_eq!(image.add_acls(&add(vec![acl("t", 3), bad])), Err(Refusal::Malformed));
         }
         assert!(image.topology.acls.is_empty());
-        let many = vec![acl("t", 3); Limits::at(1).acls + 1];
+        let many = vec![acl("t", 3); LIMITS.acls + 1];
         assert_eq!(image.add_acls(&add(many.clone())), Err(Refusal::LimitExceeded));
         let part = many[..many.len() / 10 + 1].to_vec();
         let of_tenant = AddAcls { tenant: "x".into(), acls: part };

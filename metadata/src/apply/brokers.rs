@@ -167,7 +167,7 @@ impl Image {
     /// is in sync with needs the broker, which may come back with the records.
     pub(super) fn remove_broker(&mut self, command: &RemoveBroker) -> Outcome {
         let broker = self.topology.brokers.get(&command.broker_id).ok_or(Refusal::UnknownBroker)?;
-        let can_move = self.topology.supports_reassignment();
+        let can_move = level::supports_reassignment(self.topology.level);
         let needed = |partition: &PartitionRegistration| {
             let needed = if can_move { &partition.isr } else { &partition.replicas };
             needed.contains(&command.broker_id) || partition.last_known.contains(&command.broker_id)

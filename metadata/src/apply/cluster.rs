@@ -3,9 +3,10 @@
 use strandline_protocol::codec::Uuid;
 
 use super::Image;
+use super::limits::LIMITS;
 use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::records::{AllocateProducerIds, InitCluster, SetFeature, SetLevel};
+use crate::records::{AllocateProducerIds, InitCluster, MigrateLevel, SetFeature, SetLevel};
 
 impl Image {
     pub(super) fn init_cluster(&mut self, command: &InitCluster) -> Outcome {
@@ -32,12 +33,27 @@ impl Image {
         if command.level < self.topology.level || command.level > supported {
             return Err(Refusal::InvalidUpdateVersion);
         }
-        if command.level >= level::STORED_LEVEL {
+        self.raise_level(command.level);
+        Ok(Reply::Done)
+    }
+
+    /// No broker runs at the former level, so the registrations are all of stopped processes.
+    pub(crate) fn migrate_level(&mut self, command: &MigrateLevel) -> Outcome {
+        if command.level < command.below {
+            return Err(Refusal::InvalidUpdateVersion);
+        }
+        if (level::MIN..command.below).contains(&self.topology.level) {
+            self.raise_level(command.level);
+        }
+        Ok(Reply::Done)
+    }
+
+    fn raise_level(&mut self, level: i32) {
+        if level >= level::STORED_LEVEL {
             self.topology.hold_stored_level();
         }
-        self.topology.level = command.level;
+        self.topology.level = level;
         self.topology_changed = true;
-        Ok(Reply::Done)
     }
 
     pub(super) fn set_feature(&mut self, command: SetFeature) -> Outcome {
@@ -56,7 +72,7 @@ impl Image {
 
     /// I10: the counter only grows, so no producer id is handed out twice.
     pub(super) fn allocate_producer_ids(&mut self, command: &AllocateProducerIds) -> Outcome {
-        if !(1..=self.limits().producer_ids).contains(&command.count) {
+        if !(1..=LIMITS.producer_ids).contains(&command.count) {
             return Err(Refusal::Malformed);
         }
         self.leave_kafkas_producer_ids();

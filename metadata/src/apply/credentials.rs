@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Image;
-use super::limits::Limits;
+use super::limits::{LIMITS, Limits};
 use crate::image::tenant_counts::tenant_of_user;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{AlterScramCredentials, ScramCredentialRecord};
@@ -11,7 +11,7 @@ use crate::{Limit, level};
 
 impl Image {
     pub(super) fn alter_scram_credentials(&mut self, command: &AlterScramCredentials) -> Outcome {
-        let (limits, credentials) = (self.limits(), &self.topology.credentials);
+        let (limits, credentials) = (&LIMITS, &self.topology.credentials);
         let has_key = (1..=limits.credential_bytes).contains(&command.decoy_key.len());
         if !has_key || !command.credentials.iter().all(|record| is_valid(record, limits)) {
             return Err(Refusal::Malformed);
@@ -33,7 +33,7 @@ impl Image {
             topology.check_room(tenant, Limit::Users, added)?;
             // Tenants create their own users, so one without a limit must leave room for others.
             let used = topology.count(tenant, Limit::Users).unwrap_or(0) + added as u64;
-            if topology.stores_tenants()
+            if level::allows(topology.level, level::TENANTS)
                 && topology.limit(tenant, Limit::Users).is_none()
                 && used > limits.of_tenant(tenant, limits.users) as u64
             {
@@ -168,7 +168,7 @@ mod tests {
                 Err(Refusal::Malformed)
             );
         }
-        let many = (0..=Limits::at(1).users).map(|n| credential(&n.to_string(), 1, 1)).collect();
+        let many = (0..=LIMITS.users).map(|n| credential(&n.to_string(), 1, 1)).collect();
         assert_eq!(alter(&mut image, many), Err(Refusal::LimitExceeded));
         assert!(image.topology.credentials.is_empty());
     }

@@ -1,8 +1,8 @@
 //! Limits that `apply` enforces.
 //!
-//! They belong to a level (I12): nodes of different versions must refuse the same commands.
+//! Nodes of different versions must refuse the same commands (I12), so changing one needs a new level.
 
-/// The limits of one level.
+/// The limits of all levels so far.
 #[derive(Debug)]
 pub(crate) struct Limits {
     /// Length of a topic name: Kafka's `Topic.MAX_NAME_LENGTH`.
@@ -32,7 +32,7 @@ pub(crate) struct Limits {
     pub(crate) results: usize,
 }
 
-const LEVEL_1: Limits = Limits {
+pub(crate) const LIMITS: Limits = Limits {
     topic_name: 249,
     partitions: 200_000,
     users: 100_000,
@@ -48,11 +48,6 @@ const LEVEL_1: Limits = Limits {
 };
 
 impl Limits {
-    /// The limits of a finalized level; 0 is a cluster without entries.
-    pub(crate) const fn at(_level: i32) -> &'static Self {
-        &LEVEL_1
-    }
-
     /// The part of a `limit` that counts for a tenant, or for all clients without one.
     pub(crate) fn of_tenant(&self, tenant: &str, limit: usize) -> usize {
         if tenant.is_empty() { limit } else { limit / self.tenant_part }

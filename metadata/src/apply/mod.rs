@@ -32,6 +32,7 @@
 //! | `SetTierLocation` | the version that the caller saw is the current one |
 //! | `RaiseLeaderEpoch` | the topic exists; never backwards |
 //! | `SetLevel` | upwards only, within what every registered broker supports |
+//! | `MigrateLevel` | upwards only; a repeat changes nothing |
 //! | `FenceBroker` | the incarnation is the registered one |
 //! | `RemoveBroker` | the broker is fenced and no partition has only it in sync |
 //! | `InitTransactionalId` | the producer that the caller had is the current one; no transaction is open |
@@ -101,7 +102,7 @@ pub(crate) use transactions::LAST_EPOCH;
 use bytes::Bytes;
 use strandline_protocol::codec::Uuid;
 
-use self::limits::Limits;
+use self::limits::LIMITS;
 use crate::command::{Command, DecodeError, ProposerId, batch};
 use crate::image::{Tables, Topology};
 use crate::outcome::{Outcome, Refusal};
@@ -155,10 +156,6 @@ impl Image {
         Ok(applied)
     }
 
-    fn limits(&self) -> &'static Limits {
-        Limits::at(self.topology.level)
-    }
-
     fn apply_stream(
         &mut self,
         index: u64,
@@ -171,7 +168,7 @@ impl Image {
             let outcome = match self.admit(proposer, number) {
                 Ok(()) => {
                     let outcome = self.execute(index, proposer, self.unfence(command)?);
-                    self.proposers.store(proposer, number, &outcome, self.limits().results);
+                    self.proposers.store(proposer, number, &outcome, LIMITS.results);
                     outcome
                 }
                 Err(stored) => stored,
@@ -236,6 +233,7 @@ impl Image {
             Command::CommitTier(c) => self.commit_tier(c),
             Command::SetFeature(c) => self.set_feature(c),
             Command::SetLevel(c) => self.set_level(&c),
+            Command::MigrateLevel(c) => self.migrate_level(&c),
             Command::ForgetTopic(c) => self.forget_topic(&c),
             Command::NoteDeletedEnds(c) => self.note_deleted_ends(&c),
             Command::ReserveTopic(c) => self.reserve_topic(c),

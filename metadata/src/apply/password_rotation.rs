@@ -1,6 +1,7 @@
 //! Gives a user a new password while the former one stays valid for some time.
 
 use super::Image;
+use super::limits::LIMITS;
 use crate::outcome::{Outcome, Refusal, Reply};
 use crate::records::{RotatePassword, RotatedKeys, ScramCredentialRecord};
 
@@ -8,7 +9,7 @@ impl Image {
     /// Refused if the password has changed since the proposer read it: a rotation must not revive a
     /// password that was replaced, or a user that was deleted.
     pub(super) fn rotate_password(&mut self, command: &RotatePassword) -> Outcome {
-        let (limits, credentials) = (self.limits(), &mut self.topology.credentials);
+        let (limits, credentials) = (&LIMITS, &mut self.topology.credentials);
         let of_user = credentials.of_user(&command.user).cloned().ok_or(Refusal::Malformed)?;
         let fits = |keys: &RotatedKeys| {
             let sizes = [keys.stored_key.len(), keys.server_key.len()];

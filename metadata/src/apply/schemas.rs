@@ -1,6 +1,7 @@
 //! The schema registry.
 
 use super::Image;
+use super::limits::LIMITS;
 use crate::image::Limit;
 use crate::image::schemas::split_subject;
 use crate::outcome::{Outcome, Refusal, Reply};
@@ -37,7 +38,7 @@ impl Image {
         }
         let (added, bytes) = schemas.growth(command);
         self.topology.check_limit(tenant, Limit::Schemas, schemas.count(), added)?;
-        let own_max = self.limits().of_tenant(tenant, SCHEMA_BYTES_MAX) as u64;
+        let own_max = LIMITS.of_tenant(tenant, SCHEMA_BYTES_MAX) as u64;
         let fits = registries.bytes() + bytes <= SCHEMA_BYTES_MAX as u64
             && schemas.bytes() + bytes <= own_max;
         if bytes == 0 || fits { Ok(()) } else { Err(Refusal::LimitExceeded) }

@@ -18,7 +18,7 @@
 use std::sync::Arc;
 
 use super::Image;
-use super::limits::Limits;
+use super::limits::{LIMITS, Limits};
 use crate::image::tables::partition_shard;
 use crate::image::{ManifestEntry, ManifestRoot, PartitionState};
 use crate::outcome::{Outcome, Refusal, Reply};
@@ -27,7 +27,7 @@ use crate::records::{CommitTier, SetTierLocation, SetTierStore};
 impl Image {
     pub(super) fn commit_tier(&mut self, command: CommitTier) -> Outcome {
         let key = self.led_partition(&command.topic_id, command.partition, command.leader_epoch)?;
-        let limits = self.limits();
+        let limits = &LIMITS;
         self.tables.change(partition_shard(&key), |shard| {
             let entry = shard.partitions.entry(key);
             let current = match &entry {

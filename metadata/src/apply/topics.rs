@@ -7,6 +7,7 @@ use strandline_protocol::TopicPartition;
 use strandline_protocol::codec::{StrBytes, Uuid};
 
 use super::Image;
+use super::limits::LIMITS;
 use crate::controller;
 use crate::image::tables::partition_shard;
 use crate::image::topology::{ResourceKey, TopicKey};
@@ -30,15 +31,14 @@ impl Image {
         if command.topic_id == Uuid::ZERO || self.topology.topic(&command.topic_id).is_some() {
             return Err(Refusal::TopicExists);
         }
-        if !is_valid_name(&command.name, self.limits().topic_name) || command.tenant.contains('\0')
-        {
+        if !is_valid_name(&command.name, LIMITS.topic_name) || command.tenant.contains('\0') {
             return Err(Refusal::InvalidTopic);
         }
         if let Some(other) = self.topology.colliding_topic(&command.tenant, &command.name) {
             let same = other.name == command.name;
             return Err(if same { Refusal::TopicExists } else { Refusal::InvalidTopic });
         }
-        if command.partitions.is_empty() || command.partitions.len() > self.limits().partitions {
+        if command.partitions.is_empty() || command.partitions.len() > LIMITS.partitions {
             return Err(Refusal::InvalidPartitions);
         }
         self.topology.check_room(&command.tenant, Limit::Topics, 1)?;
@@ -72,7 +72,7 @@ impl Image {
         let topic = self.topology.topic(&command.topic_id).ok_or(Refusal::UnknownTopic)?.clone();
         let current = usize::try_from(command.current_total).ok();
         let total = topic.partitions.len() + command.partitions.len();
-        let grows = !command.partitions.is_empty() && total <= self.limits().partitions;
+        let grows = !command.partitions.is_empty() && total <= LIMITS.partitions;
         if current != Some(topic.partitions.len()) || !grows {
             return Err(Refusal::InvalidPartitions);
         }

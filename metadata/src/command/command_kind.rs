@@ -94,6 +94,8 @@ commands! {
     SetFeature,
     /// Raises `strandline.level`.
     SetLevel,
+    /// Raises a level at which this build cannot run.
+    MigrateLevel,
     /// Forgets a deleted topic whose tiered data is gone.
     ForgetTopic,
     /// Records where the partitions of a deleted topic have ended.
@@ -234,6 +236,7 @@ impl Command {
         let shard = |shard, epoch| ProposerId::Shard { shard, epoch };
         match self {
             Self::InitCluster(_)
+            | Self::MigrateLevel(_)
             | Self::RegisterBroker(_)
             | Self::FenceBroker(_)
             | Self::NoteProgress(_) => ProposerId::Unnumbered { incarnation },

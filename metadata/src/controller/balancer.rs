@@ -34,7 +34,6 @@ use super::pace::{MOVES_MAX, Pace};
 use super::racks::crowding;
 use super::traffic::{Leader, even_out, median};
 use crate::image::{MoveReason, NO_BROKER, PartitionRegistration, Topic, Topology};
-use crate::level;
 use crate::records::ReassignPartition;
 
 /// Differences in how full disks are that are left alone, in thousandths.
@@ -159,9 +158,6 @@ impl From<Move> for ReassignPartition {
 
 /// The next moves.
 pub fn balance(topology: &Topology, load: &Load, options: BalancerOptions<'_>) -> Vec<Move> {
-    if !topology.supports_reassignment() {
-        return Vec::new();
-    }
     let mut plan = Plan::new(topology, load, options);
     plan.restore_replicas();
     plan.evacuate_brokers();
@@ -330,7 +326,7 @@ impl<'a> Plan<'a> {
     fn add_topic(&mut self, topic: &'a Topic) {
         let pending = self.topology.pending_replication_factor(&topic.id);
         let wanted = pending.max(self.topology.growth_target(&topic.id)).unwrap_or(0);
-        let zones = LeaderZones::new(self.topology, &topic.configs, self.options.default_zones);
+        let zones = LeaderZones::new(&topic.configs, self.options.default_zones);
         let min_isr = topic.configs.get("min.insync.replicas").and_then(|text| text.parse().ok());
         let min_isr = min_isr.unwrap_or(self.options.default_min_isr);
         for (number, partition) in (0..).zip(&topic.partitions) {
@@ -490,11 +486,6 @@ impl<'a> Plan<'a> {
     }
 
     fn restore_replicas(&mut self) {
-        // Brokers of level 3 do not know the newer reason.
-        let reason = match level::allows(self.topology.level, level::RESTORED_MOVES) {
-            true => MoveReason::Restored,
-            false => MoveReason::Replicas,
-        };
         for index in 0..self.partitions.len() {
             let partition = &self.partitions[index];
             let stays = partition.replicas.iter().all(|id| self.topology.brokers.contains_key(id));
@@ -509,7 +500,7 @@ impl<'a> Plan<'a> {
                 replicas.push(broker);
             }
             if replicas.len() > partition.replicas.len() {
-                self.add_move(index, replicas, reason);
+                self.add_move(index, replicas, MoveReason::Restored);
             }
         }
     }

@@ -93,7 +93,6 @@ impl World {
     }
 
     fn prefer(&mut self, zones: &str) {
-        self.metadata.image.topology.level = crate::level::PREFERRED_ZONES;
         let command = SetConfigs {
             resource_type: crate::resource_type::TOPIC,
             resource_name: "t".into(),
@@ -331,7 +330,7 @@ fn a_drained_broker_does_not_lead_although_its_zone_is_preferred() {
 }
 
 #[test]
-fn the_default_zones_need_level_7_and_copy_nothing_without_the_balancer() {
+fn the_default_zones_copy_nothing_without_the_balancer() {
     let mut world = World::new(&[1, 2, 3], &[(vec![1, 2], 10), (vec![1, 3], 10)]);
     let default = ["rack-3".to_owned()];
     let options = BalancerOptions { rebalance: false, default_zones: &default, ..OPTIONS };
@@ -339,13 +338,7 @@ fn the_default_zones_need_level_7_and_copy_nothing_without_the_balancer() {
         let moves = balance(&world.metadata.topology(), &world.load(), options);
         moves.into_iter().map(|planned| planned.replicas).collect()
     };
-    for (level, expected) in [
-        (crate::level::PREFERRED_ZONES - 1, vec![]),
-        (crate::level::PREFERRED_ZONES, vec![vec![3, 1]]),
-    ] {
-        world.metadata.image.topology.level = level;
-        assert_eq!(targets(&world), expected);
-    }
+    assert_eq!(targets(&world), [[3, 1]]);
     world.prefer("");
     assert!(targets(&world).is_empty());
 }

@@ -156,9 +156,6 @@ fn topic(own: Option<&Topic>, original: &Topic, broker_id: i32, commands: &mut V
 /// A replica has no plans: each tenant gets the limits that result from its plan. A deleted tenant
 /// is suspended, which locks out its users as well, and needs no erasure before its name returns.
 fn tenants(own: &Topology, original: &Topology, commands: &mut Vec<Command>) {
-    if !own.stores_tenants() {
-        return;
-    }
     let names = own.tenants().chain(original.tenants()).map(|tenant| tenant.name.as_str());
     for name in names.collect::<BTreeSet<_>>() {
         let limit = |limit| Some((limit, Some(original.limit(name, limit)?)));

@@ -6,10 +6,9 @@
 use std::collections::BTreeMap;
 
 use crate::image::Topology;
-use crate::level;
 
 /// The topic config.
-pub(crate) const LEADER_ZONES: &str = "leader.zones";
+const LEADER_ZONES: &str = "leader.zones";
 
 /// Values of `broker.rack`, the most preferred first. Empty if any zone will do.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -17,14 +16,8 @@ pub struct LeaderZones<'a>(Vec<&'a str>);
 
 impl<'a> LeaderZones<'a> {
     /// The zones of a topic with these `configs`, in a cluster with this `default`.
-    pub fn new(
-        topology: &Topology,
-        configs: &'a BTreeMap<String, String>,
-        default: &'a [String],
-    ) -> Self {
+    pub fn new(configs: &'a BTreeMap<String, String>, default: &'a [String]) -> Self {
         match configs.get(LEADER_ZONES) {
-            // The balancer of an older broker would undo the order.
-            _ if !level::allows(topology.level, level::PREFERRED_ZONES) => Self::default(),
             Some(list) => Self::parse(list),
             None => Self(default.iter().map(String::as_str).collect()),
         }

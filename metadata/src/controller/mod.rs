@@ -29,7 +29,6 @@ pub use access::{AccessDifferences, OwnedAcl, add_acls, returning_denials};
 pub use balancer::{BalancerOptions, Disk, LeaderCause, Load, Move, balance, will_rebalance};
 pub(crate) use clocks::{Agreement, CLOCK_ERROR_MAX_MS, Clocks, Disagreement};
 pub use following::{follow, restore_access};
-pub(crate) use leader_zones::LEADER_ZONES;
 pub use leader_zones::LeaderZones;
 pub(crate) use leadership::{
     appoint, appoint_unclean, assign_shards, depose, disqualify, elect, elect_fast, has_leader,

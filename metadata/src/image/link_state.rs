@@ -153,11 +153,7 @@ impl Topic {
 
     /// The state of the topic; `None` if it was never linked.
     pub fn link_state(&self) -> Option<Arc<LinkState>> {
-        self.link_state_from(self.stored_link_state.as_ref())
-    }
-
-    /// The same, for a state that is kept elsewhere because the metadata is below level 4.
-    pub fn link_state_from(&self, stored: Option<&Arc<LinkState>>) -> Option<Arc<LinkState>> {
+        let stored = self.stored_link_state.as_ref();
         let link = self.configs.get(LINK_NAME)?;
         let agrees = |state: &&Arc<LinkState>| match state.phase {
             LinkPhase::Open => link.is_empty(),
@@ -171,13 +167,6 @@ impl Topic {
                 ..LinkState::default()
             })
         }))
-    }
-}
-
-impl Topology {
-    /// Whether the states of linked topics are stored: brokers of an older version do not know them.
-    pub fn stores_link_states(&self) -> bool {
-        level::allows(self.level, level::LINK_STATES)
     }
 }
 

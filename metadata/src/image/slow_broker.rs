@@ -6,7 +6,7 @@ use strandline_protocol::codec::StrBytes;
 
 use super::Topology;
 use crate::records::{ConfigChange, SetConfigs};
-use crate::{level, resource_type};
+use crate::resource_type;
 
 pub(super) const RESOURCE: &str = "slow.disk";
 const BROKER: &str = "broker";
@@ -31,11 +31,10 @@ impl Topology {
         Some(SlowBroker { id, needed_until_ms })
     }
 
-    /// Whether the level allows that, and no other live broker is set aside.
+    /// Whether no other live broker is set aside.
     pub fn may_set_aside(&self, broker_id: i32) -> bool {
         let other = self.slow_broker().filter(|slow| slow.id != broker_id);
-        level::allows(self.level, level::SLOW_DISKS)
-            && other.is_none_or(|it| !self.is_live(it.id, None))
+        other.is_none_or(|it| !self.is_live(it.id, None))
     }
 
     /// Whether this is the [slow broker](Self::slow_broker).

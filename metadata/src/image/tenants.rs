@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::plans::{Limit, Plan};
 use super::topology::Topology;
-use crate::level;
 use crate::records::PutTenant;
 
 /// What the operator has decided about a tenant.
@@ -88,11 +87,6 @@ impl TenantEntry {
 }
 
 impl Topology {
-    /// Whether tenants, plans and erasures can be stored: older brokers do not know them.
-    pub fn stores_tenants(&self) -> bool {
-        level::allows(self.level, level::TENANTS)
-    }
-
     /// The entry of a tenant.
     pub fn tenant(&self, name: &str) -> Option<&Arc<TenantEntry>> {
         self.tenants.get(name)

@@ -290,11 +290,6 @@ impl Topology {
         broker.is_some_and(|b| incarnation.is_none_or(|incarnation| incarnation == b.incarnation))
     }
 
-    /// Whether partitions can change their replicas: not before the upgrade of a cluster that could not is finalized.
-    pub fn supports_reassignment(&self) -> bool {
-        level::supports_reassignment(self.level)
-    }
-
     /// Whether replicas can leave a partition only when its leader asks for it. A broker that is alone has nobody to ask.
     pub(crate) fn leader_ends_reassignment(&self) -> bool {
         level::leader_ends_reassignment(self.level) && self.brokers.len() > 1
@@ -302,28 +297,8 @@ impl Topology {
 
     /// Whether partitions have eligible leader replicas, and an unclean election compares all copies.
     /// Otherwise it takes the first live replica.
-    pub fn supports_recovery(&self) -> bool {
+    pub(crate) fn supports_recovery(&self) -> bool {
         level::allows(self.level, level::ELIGIBLE_LEADERS)
-    }
-
-    /// Whether objects in the store may be compressed and merged.
-    pub fn supports_packed_objects(&self) -> bool {
-        level::allows(self.stored_level(), level::PACKED_OBJECTS)
-    }
-
-    /// Whether compacted topics may be in the object store: brokers of an older version do not read them there.
-    pub fn supports_compacted_tier(&self) -> bool {
-        level::supports_compacted_tier(self.level)
-    }
-
-    /// Whether topics can leave the tier without loss: all brokers support it.
-    pub fn supports_leaving_tier(&self) -> bool {
-        level::supports_leaving_tier(self.level)
-    }
-
-    /// Whether deleted topics can come back, and the store can move: all brokers store their newest records on request.
-    pub fn supports_backup(&self) -> bool {
-        level::remembers_deleted_topics(self.level)
     }
 
     /// The level that the cluster was created with, `None` if that was below level 8. Some defaults

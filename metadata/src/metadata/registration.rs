@@ -64,7 +64,7 @@ impl Metadata {
             rack,
             slot,
             listeners,
-            level_min: level::MIN,
+            level_min: level::RUNNABLE_MIN,
             level_max: level::MAX,
             journal_id,
             journal_damaged,

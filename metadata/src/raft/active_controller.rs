@@ -26,7 +26,6 @@ use crate::controller::{
 use crate::deletion_clock::comparison;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
-use crate::level;
 use crate::published::Published;
 use crate::records::*;
 
@@ -110,9 +109,7 @@ impl ActiveController {
         let has_space = |id: u64| {
             i32::try_from(id).is_ok_and(|id| topology.is_live(id, None) && !full.contains(&id))
         };
-        // A broker of an earlier version would not withdraw.
-        let can_continue = level::allows(topology.level, level::FULL_DISK_WITHDRAWAL)
-            && is_majority(&self.leadership.voters(), has_space);
+        let can_continue = is_majority(&self.leadership.voters(), has_space);
         (!can_continue, can_continue && beat.full)
     }
 

@@ -22,7 +22,6 @@ use super::snapshot_trigger::SnapshotTrigger;
 use super::types::Raft;
 use crate::deletion_clock::DeletionClock;
 use crate::fatal::fatal;
-use crate::level;
 use crate::records::{BeatAnswer, BeatRequest, RegisterBroker};
 
 /// Longest wait for the answer to a heartbeat.
@@ -213,7 +212,7 @@ impl Heartbeats {
         true
     }
 
-    /// Registers this broker again if it was fenced, or if its slot is missing.
+    /// Registers this broker again if it was fenced.
     fn register_if_fenced(&self) {
         let topology = self.queue.published.topology();
         let own = topology.brokers.get(&self.queue.broker_id);
@@ -230,17 +229,8 @@ impl Heartbeats {
         let Some(registration) = self.registration.lock().clone() else {
             return;
         };
-        // Before the upgrade was finalized, the slot could not be stored.
-        let lacks_slot = own.is_some_and(|broker| broker.slot.is_none())
-            && !registration.slot.is_empty()
-            && level::stores_slots(topology.level)
-            && topology.slot_holder(registration.broker_id, &registration.slot).is_none();
-        if (is_fenced || lacks_slot) && self.contact.is_recent() {
-            if is_fenced {
-                tracing::warn!(
-                    "this broker was fenced because it did not respond; registering again"
-                );
-            }
+        if is_fenced && self.contact.is_recent() {
+            tracing::warn!("this broker was fenced because it did not respond; registering again");
             let queue = self.queue.clone();
             spawn_owned(async move {
                 if let Err(error) = queue.propose(registration.into()).await {

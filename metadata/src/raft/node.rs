@@ -44,7 +44,6 @@ use crate::controller::{Liveness, Reach};
 use crate::deletion_clock::DeletionClock;
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
-use crate::level;
 use crate::options::{ClusterOptions, RaftTimers};
 use crate::records::RegisterBroker;
 use crate::snapshot::SnapshotStore;
@@ -139,14 +138,7 @@ impl Storage {
         clock: Arc<dyn Clock>,
         simulated_log: Option<&SimulatedLog>,
     ) -> Result<Self, MetadataError> {
-        let failed = |source: io::Error| {
-            let unsupported =
-                source.get_ref().and_then(|e| e.downcast_ref::<level::UnsupportedLevel>());
-            match unsupported {
-                Some(unsupported) => MetadataError::Level(*unsupported),
-                None => MetadataError::Io { dir: dir.to_path_buf(), source },
-            }
-        };
+        let failed = |source| MetadataError::opening(dir, source);
         let directory_id = super::directory::open(dir, new_directory_id).map_err(failed)?;
         let (snapshots, image) =
             SnapshotStore::open(&dir.join("snapshots"), space).map_err(failed)?;
@@ -278,7 +270,7 @@ impl Parts {
         let (trigger, space) = (Arc::new(Mutex::new(trigger)), shared.space.clone());
         let log_erasures = log_erasure::start(&raft, log.clone(), &snapshots, &trigger, &published);
         let member = bootstrap::member(cluster.as_ref(), directory_id);
-        let terms = Terms::new(shared.queue.incarnation, published.clone());
+        let terms = Terms::new(shared.queue.incarnation);
         let is_rejoining =
             join_or_initialize(&raft, node_id, &member, cluster.as_ref(), &terms).await?;
         let contact = Arc::clone(&shared.contact);

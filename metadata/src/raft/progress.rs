@@ -10,7 +10,6 @@ use std::time::Duration;
 use super::active_controller::ActiveController;
 use crate::command::Command;
 use crate::image::BrokerRegistration;
-use crate::level;
 use crate::records::{BrokerProgress, NoteProgress};
 
 /// How often progress is committed: an older copy is recognised if records were written for this long since.
@@ -25,10 +24,7 @@ impl ActiveController {
             tokio::time::sleep(INTERVAL).await;
             let topology = self.published.topology();
             let has_others = topology.brokers.len() > 1;
-            if !self.leadership.is_own()
-                || !has_others
-                || !level::stores_broker_progress(topology.level)
-            {
+            if !self.leadership.is_own() || !has_others {
                 continue;
             }
             let (indexes, brokers) = (self.progress(), topology.brokers.values());

@@ -25,6 +25,7 @@ use crate::command::batch::{self, NumberedCommand};
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
+use crate::level;
 use crate::records::FenceBroker;
 use crate::snapshot::reserve::AvailableSpace;
 
@@ -98,10 +99,16 @@ impl QuorumRecovery {
     }
 
     /// Makes `own` the only voter and forgets the `lost` members. Durable when it returns.
+    /// If it `migrates`, the partitions are recovered by the rules of the current level.
     ///
     /// # Errors
     /// If the log cannot be written.
-    pub async fn exclude(mut self, own: u64, lost: &BTreeSet<u64>) -> Result<(), MetadataError> {
+    pub async fn exclude(
+        mut self,
+        own: u64,
+        lost: &BTreeSet<u64>,
+        migrates: bool,
+    ) -> Result<(), MetadataError> {
         let log = &mut self.storage.log;
         let vote = log.read_vote().await.map_err(|error| failed(&error))?;
         let voted = vote.map_or(0, |vote| vote.leader_id.term);
@@ -115,7 +122,9 @@ impl QuorumRecovery {
         let lost = lost.iter().filter_map(|id| i32::try_from(*id).ok()).collect();
         let fence = FenceBroker { broker_id: NO_BROKER, incarnation: Uuid::ZERO, lost }.into();
         let proposer = ProposerId::Unnumbered { incarnation: Uuid::ZERO };
-        let fence = batch::encode(vec![NumberedCommand::new(proposer, 0, &fence)]);
+        let commands = migrates.then(|| level::MIGRATION.into()).into_iter().chain([fence]);
+        let commands = commands.map(|command| NumberedCommand::new(proposer, 0, &command));
+        let fence = batch::encode(commands.collect());
         let fence = fence.expect("a list of members is far below the limit of an entry");
         let payloads = [
             EntryPayload::Normal(EntryBytes(batch::with_timestamp(0.into(), &fence))),

@@ -8,14 +8,57 @@ use openraft::EntryPayload;
 use super::convert;
 use super::types::EntryBytes;
 use super::wal::Wal as _;
+use super::wal::check::first_entries;
 use super::wal::files::FileWal;
 use super::wal::types::{WalLogId, WalPayload};
 use crate::apply::Image;
+use crate::directory_lock::DirectoryLock;
+use crate::error::MetadataError;
+use crate::level;
 use crate::snapshot::SnapshotStore;
 use crate::snapshot::reserve::AvailableSpace;
 
 /// The largest size of a chunk. Nothing is appended here.
 const CHUNK_BYTES: usize = 8 << 20;
+
+/// A group's first entries are its members, an empty one, and the one that sets its level.
+const FOUNDING_ENTRIES: usize = 8;
+
+/// The level of the metadata in `dir`, if it must be migrated. Blocks. This is known before a node
+/// votes or opens its journal, which could both leave what its former version cannot use.
+///
+/// # Errors
+/// If another process uses an old directory, or its files are damaged.
+pub fn outdated_level(dir: &Path) -> Result<Option<i32>, MetadataError> {
+    // A start reports damage, so a failure here only costs the replay.
+    if !super::has_log(dir) || lowest_level(dir).is_ok_and(|level| level >= level::RUNNABLE_MIN) {
+        return Ok(None);
+    }
+    let _lock = DirectoryLock::take(dir)?;
+    let (image, committed) = replay(dir).map_err(|error| MetadataError::opening(dir, error))?;
+    let level = match image.topology.level {
+        // The next leader may drop the entry of an interrupted migration. That of a finalized
+        // upgrade counts, because brokers of the previous release may be this node's peers.
+        level::MAX => committed,
+        last => last,
+    };
+    Ok(level::is_outdated(level).then_some(level))
+}
+
+/// A level that the directory has at least, which is found without reading all of it.
+fn lowest_level(dir: &Path) -> io::Result<i32> {
+    if let Some(level) = SnapshotStore::level(&dir.join("snapshots"))? {
+        return Ok(level);
+    }
+    let mut image = Image::default();
+    for (id, payload) in first_entries(&dir.join("log"), FOUNDING_ENTRIES)? {
+        apply(&mut image, id, payload)?;
+        if image.topology.level > 0 {
+            break;
+        }
+    }
+    Ok(image.topology.level)
+}
 
 /// Applies the log in `dir` to its snapshot. The last entries may not be committed, so it also
 /// returns the level after those that are known to be.

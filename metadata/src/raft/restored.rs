@@ -217,23 +217,15 @@ impl RestoredMetadata {
     /// Keeps the restored cluster, which is the life number `life`, from giving a schema an id that
     /// another one has had. `newest` is the newest state in the store, if this is not.
     pub fn skip_schema_ids(&mut self, newest: Option<&Self>, life: i32) {
-        let (level, registries, lives) = {
-            let newest = newest.unwrap_or(self);
-            (newest.topology().level, newest.tables().registries(), life - newest.life())
-        };
-        // Older versions cannot read the result, and have never given an id.
-        if level.max(self.topology().level) >= level::SCHEMA_REGISTRY {
-            for change in skip_schema_ids(&self.tables().registries(), &registries, lives) {
-                self.image.tables.change_registries(|registries| registries.change(&change));
-            }
+        let newest = newest.unwrap_or(self);
+        let (registries, lives) = (newest.tables().registries(), life - newest.life());
+        for change in skip_schema_ids(&self.tables().registries(), &registries, lives) {
+            self.image.tables.change_registries(|registries| registries.change(&change));
         }
     }
 
     /// Protects the topics that are protected in `newest`, the newest state in the store.
     pub fn inherit_protection(&mut self, newest: &Self) {
-        if self.topology().level < level::PROTECTION {
-            return;
-        }
         for present in newest.topology().topics().filter(|topic| topic.is_protected()) {
             let id = self.topology().topic_by_name(&present.tenant, &present.name).map(|it| it.id);
             if let Some(topic) = id.and_then(|id| self.image.topology.topics.get_mut(&id)) {
@@ -257,6 +249,7 @@ impl RestoredMetadata {
     }
 
     /// Writes the metadata directory of a broker that is alone and has a replica of every partition.
+    /// A level at which this build cannot run is migrated.
     ///
     /// # Errors
     /// If the directory cannot be written.
@@ -267,6 +260,8 @@ impl RestoredMetadata {
         offsets: &HashMap<TopicPartition, RestoredOffsets>,
         simulated_log: Option<&SimulatedLog>,
     ) -> Result<(), MetadataError> {
+        // The readers of the point needed its own level until now.
+        self.image.migrate_level(&level::MIGRATION).expect("the migration raises the level");
         let lives = (broker.life - self.life()).max(1);
         self.take_over(broker);
         for (tp, restored) in offsets {

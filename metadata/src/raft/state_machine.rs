@@ -97,7 +97,7 @@ impl StateMachine {
         if let Err(error) = level::check(self.image.topology.level) {
             fatal("cannot continue", &error);
         }
-        if self.image.topology.level >= level::UNIQUE_TERMS {
+        if self.image.topology.level >= level::TERM_STARTS {
             self.term_starts.push(entry.log_id);
         }
         applied

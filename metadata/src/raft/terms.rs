@@ -7,28 +7,20 @@
 //!
 //! A snapshot replaces the entries with their ids. It therefore names the first entry of each term.
 
-use std::sync::Arc;
-
 use openraft::error::Fatal;
 use strandline_protocol::Uuid;
 
 use super::campaign::raise_term;
 use super::messages;
 use super::types::{LogId, Raft};
-use crate::level;
-use crate::published::Published;
 use crate::records::RaftLogId;
 use crate::snapshot::{Header, SnapshotStore};
 
-/// The first term that has an upper half.
+/// The first term that has an upper half. The logs of levels below 9 have smaller ones.
 const WIDE: u64 = 1 << u32::BITS;
 
-/// Version 0.8 reports the whole term to Kafka's clients, in 31 bits. While a cluster can have such
-/// brokers, an election therefore only skips a random number of terms below this one.
-const SKIP_MAX: u64 = 10_000;
-
 /// More epochs than lost members can have used since this node has last heard of them.
-const UNSEEN_EPOCHS: u64 = 100 * SKIP_MAX;
+const UNSEEN_EPOCHS: u64 = 1_000_000;
 
 /// The number of terms whose first entries are kept, at 25 bytes each.
 const STARTS_MAX: usize = 100_000;
@@ -45,10 +37,7 @@ pub(super) fn after_unseen(term: u64) -> u64 {
 }
 
 /// The term from which a process with the number `random` starts an election after `term`.
-fn skip(term: u64, level: i32, random: u32) -> u64 {
-    if level < level::UNIQUE_TERMS && term < WIDE {
-        return term + u64::from(random) % SKIP_MAX;
-    }
+fn skip(term: u64, random: u32) -> u64 {
     (epoch(term) + 1) * WIDE + u64::from(random)
 }
 
@@ -56,22 +45,20 @@ fn skip(term: u64, level: i32, random: u32) -> u64 {
 #[derive(Debug, Clone)]
 pub(super) struct Terms {
     random: u32,
-    published: Arc<Published>,
 }
 
 impl Terms {
     /// `incarnation` is the random id of this process.
-    pub(super) fn new(incarnation: Uuid, published: Arc<Published>) -> Self {
+    pub(super) fn new(incarnation: Uuid) -> Self {
         let [.., a, b, c, d] = incarnation.0;
-        Self { random: u32::from_be_bytes([a, b, c, d]), published }
+        Self { random: u32::from_be_bytes([a, b, c, d]) }
     }
 
     /// Starts an election in a term after `seen`, and after this node's own.
     #[expect(clippy::result_large_err, reason = "openraft's error type")]
     pub(super) async fn elect(&self, raft: &Raft, seen: u64) -> Result<(), Fatal<u64>> {
         let own = raft.server_metrics().borrow().vote.leader_id.term;
-        let level = self.published.topology().level;
-        raise_term(raft, skip(own.max(seen), level, self.random)).await;
+        raise_term(raft, skip(own.max(seen), self.random)).await;
         raft.trigger().elect().await
     }
 }
@@ -117,19 +104,16 @@ mod tests {
     fn an_election_raises_the_epoch_by_one_in_a_term_that_is_unique_to_its_process() {
         let randoms = [0, 1, 10_000, 1 << 16, u32::MAX - 1];
         for term in [1, 57, 9_999_999, 3 * WIDE, 4 * WIDE - 1] {
-            let terms = randoms.map(|random| skip(term, level::UNIQUE_TERMS, random) + 1);
+            let terms = randoms.map(|random| skip(term, random) + 1);
             assert!(terms.is_sorted_by(|a, b| term < *a && a < b), "{terms:?}");
             assert_eq!(terms.map(epoch), [epoch(term) + 1; 5]);
         }
     }
 
     #[test]
-    fn terms_stay_small_for_older_brokers_and_never_exceed_their_stored_form() {
-        let older = level::UNIQUE_TERMS - 1;
-        assert_eq!(skip(57, older, u32::MAX), 57 + 7_295);
-        assert_eq!(epoch(skip(3 * WIDE, older, 7)), 4);
+    fn terms_never_exceed_their_stored_form() {
         assert_eq!([57, 57 * WIDE].map(after_unseen), [1_000_057, 1_000_057 * WIDE]);
-        let largest = after_unseen(skip(WIDE - 1, level::UNIQUE_TERMS, u32::MAX));
+        let largest = after_unseen(skip(WIDE - 1, u32::MAX));
         assert!(i64::try_from(largest).is_ok());
     }
 

@@ -1553,6 +1553,68 @@ impl SetLevel {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct MigrateLevel {
+    pub below: i32,
+    pub level: i32,
+}
+
+impl MigrateLevel {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.below = r.i32()?;
+        s.level = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.below);
+        w.i32(s.level);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl MigrateLevel {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.below = g.i32();
+        s.level = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for MigrateLevel {
+    const NAME: &'static str = "MigrateLevel";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl MigrateLevel {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 53;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct ForgetTopic {
     pub topic_id: Uuid,
 }

@@ -83,6 +83,13 @@ impl SnapshotStore {
         Ok((store, Some(image)))
     }
 
+    /// The level of the newest snapshot in `dir`, from its header alone.
+    pub(crate) fn level(dir: &Path) -> io::Result<Option<i32>> {
+        let paths = fs::read_dir(dir)?.filter_map(|entry| Some(entry.ok()?.path()));
+        let newest = paths.filter(|path| path.to_string_lossy().ends_with(SUFFIX)).max();
+        newest.map(|path| Ok(read::read_header(&path)?.record.level)).transpose()
+    }
+
     /// The current snapshot.
     pub(crate) fn current(&self) -> Option<StoredSnapshot> {
         self.current.lock().clone()

@@ -1,7 +1,7 @@
 //! `commits`: members of consumer groups commit while others join and leave (KIP-1251).
 //!
-//! Single requests check the rule before and after an upgrade is finalized, and librdkafka checks what
-//! an application sees. In full, one broker first runs the former release, and Apache Kafka is compared.
+//! Single requests check the rule, and librdkafka checks what an application sees. In full, Apache
+//! Kafka is compared.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::apache_kafka::ApacheKafka;
 use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::tools;
 use strandline_harness::wire::Wire;
-use strandline_harness::{tools, workspace};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use strandline_protocol::messages::offset_commit_request::{
@@ -19,12 +19,11 @@ use strandline_protocol::messages::offset_commit_request::{
 use strandline_protocol::messages::{ConsumerGroupHeartbeatRequest, OffsetCommitRequest};
 
 use super::model::{Session, To, check, persist};
-use crate::shared::common::strandline;
 use crate::suite::{Class, Need, Run, Suite, When};
 
 pub(crate) const SUITE: Suite = Suite {
     name: "commits",
-    about: "commits during rebalances, across an upgrade and a change of coordinator",
+    about: "commits during rebalances, across a change of coordinator",
     when: When::Always,
     class: Class::Waiting,
     budget_seconds: 240,
@@ -35,9 +34,6 @@ pub(crate) const SUITE: Suite = Suite {
 
 const TOPIC: &str = "work";
 
-/// The last level at which a commit needs the member's current epoch.
-const STRICT_LEVEL: &str = "6";
-
 /// Sessions that outlast the restarts of the brokers. The heartbeat interval keeps its default,
 /// because librdkafka loses an assignment whose response takes longer than that interval.
 const SETTINGS: [(&str, &str); 2] = [
@@ -46,28 +42,9 @@ const SETTINGS: [(&str, &str); 2] = [
 ];
 
 fn run(run: &mut Run) -> Result<()> {
-    let current = workspace::broker_program()?;
-    let settings = [&SETTINGS[..], &[("metadata.initial.level", STRICT_LEVEL)]].concat();
-    let mut cluster = Cluster::start_with(&current, &run.dir().join("cluster"), &settings)?;
+    let mut cluster = Cluster::start(&run.dir().join("cluster"), &SETTINGS)?;
     Wire::connect(cluster.bootstrap())?.create_topic(TOPIC, 2, &[])?;
-    if run.is_full() {
-        cluster.use_program(&tools::previous_program()?);
-        restart(&mut cluster, NODES[1])?;
-        cluster.use_program(&current);
-    }
-    let groups = Group::rebalance_some(&cluster, "before")?;
-    let refused = groups.iter().try_for_each(|it| it.commit_all(ErrorCode::StaleMemberEpoch, 2));
-    run.check("before the upgrade is finalized", refused);
-    for broker in NODES {
-        cluster.stop_one(broker)?;
-        let agreed = groups.iter().try_for_each(|group| group.expect_offset(1));
-        run.check(format_args!("the same offsets without broker {broker}"), agreed);
-        cluster.start_again(broker)?;
-        cluster.wait_for_sync()?;
-    }
-    let admin = cluster.admin_address(NODES[0])?;
-    strandline(&format!("cluster upgrade --finalize --admin {admin}"))?.output()?;
-    let groups = Group::rebalance_some(&cluster, "after")?;
+    let groups = Group::rebalance_some(&cluster)?;
     for (broker, offset) in NODES.into_iter().zip(2..) {
         cluster.kill(broker)?;
         let accepted = groups.iter().try_for_each(|group| {
@@ -86,12 +63,6 @@ fn run(run: &mut Run) -> Result<()> {
         kafka.kill()?;
     }
     Ok(())
-}
-
-fn restart(cluster: &mut Cluster, broker: i32) -> Result<()> {
-    cluster.stop_one(broker)?;
-    cluster.start_again(broker)?;
-    cluster.wait_for_sync()
 }
 
 fn restart_members(run: &mut Run, system: &str, bootstrap: &str) {
@@ -121,8 +92,8 @@ struct Group {
 
 impl Group {
     /// Enough groups to spread over the coordinators.
-    fn rebalance_some(cluster: &Cluster, name: &str) -> Result<Vec<Self>> {
-        (0..9).map(|number| Self::rebalance(cluster, format!("{name}-{number}"))).collect()
+    fn rebalance_some(cluster: &Cluster) -> Result<Vec<Self>> {
+        (0..9).map(|number| Self::rebalance(cluster, format!("group-{number}"))).collect()
     }
 
     fn rebalance(cluster: &Cluster, id: String) -> Result<Self> {

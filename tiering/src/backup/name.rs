@@ -88,11 +88,8 @@ impl BackupObject {
     }
 }
 
-pub(super) fn tail(metadata_index: Option<i64>, created_ms: i64, id: Uuid) -> String {
-    match metadata_index {
-        Some(index) => format!("{TAILS}/{index:020}-{created_ms:020}-{id}.tail"),
-        None => format!("{created_ms:020}-{id}.tail"),
-    }
+pub(super) fn tail(metadata_index: i64, created_ms: i64, id: Uuid) -> String {
+    format!("{TAILS}/{metadata_index:020}-{created_ms:020}-{id}.tail")
 }
 
 pub(super) fn point(created_ms: i64, metadata_index: i64, id: Uuid) -> String {

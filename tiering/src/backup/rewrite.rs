@@ -110,7 +110,7 @@ mod tests {
             let range = TailRange { topic_id: Uuid([id; 16]), ..TailRange::default() };
             object.push(range, vec![Bytes::from(text)]);
         }
-        backup.put_tail(object, Some(1), 1).await.unwrap();
+        backup.put_tail(object, 1, 1).await.unwrap();
         let tail = backup.tails(life, 0).await.unwrap().remove(0);
         let former = backup.tail_ranges(&tail).await.unwrap();
 

@@ -194,7 +194,7 @@ mod tests {
         object.compress_until(Instant::now());
         assert!(object.ranges().all(|range| range.original_bytes == 0));
         object.compress_until(Instant::now() + Duration::from_secs(600));
-        backup.put_tail(object, Some(1), 1).await.unwrap();
+        backup.put_tail(object, 1, 1).await.unwrap();
         let tail = backup.tails(Uuid([2; 16]), 0).await.unwrap().remove(0);
         assert!(tail.bytes < 2_000);
         backup.rewrite_tail(&tail, &HashSet::from([Uuid([0; 16])])).await.unwrap();

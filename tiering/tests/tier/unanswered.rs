@@ -42,7 +42,7 @@ async fn no_step_of_a_backup_fails_for_an_unanswered_request() {
     let (fixture, _) = fixture(Fault::Hang, &Operation::ALL).await;
     fixture.tier.claim().await.unwrap();
     let backup = fixture.tier.backup();
-    backup.put_tail(tail(), Some(1), 1).await.unwrap();
+    backup.put_tail(tail(), 1, 1).await.unwrap();
     backup.put_point(&Default::default(), 1, 1, None).await.unwrap();
     assert_eq!(backup.tails(backup.store_id(), 0).await.unwrap().len(), 1);
     assert_eq!(backup.catalog().await.unwrap().points().len(), 1);
@@ -53,7 +53,7 @@ async fn no_step_of_a_backup_fails_for_an_unanswered_request() {
 async fn a_late_tail_does_not_undo_an_erasure() {
     let (fixture, store) = fixture(Fault::Hang, &[Operation::Put]).await;
     let backup = fixture.tier.backup();
-    backup.put_tail(tail(), Some(1), 1).await.unwrap();
+    backup.put_tail(tail(), 1, 1).await.unwrap();
     let mut purge = Purge::begin(&fixture.tier, &StoreLocation::Memory, 1).await.unwrap();
     assert!(purge.round(&[ERASED].into(), &[]).await.unwrap());
     assert_eq!(store.deliver_hung_puts().await, 1);
@@ -71,8 +71,7 @@ async fn a_tail_is_stored_if_only_its_response_is_lost() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         store.deliver_hung_puts().await
     };
-    let (put, delivered) =
-        futures::future::join(backup.put_tail(tail(), Some(1), 1), deliver).await;
+    let (put, delivered) = futures::future::join(backup.put_tail(tail(), 1, 1), deliver).await;
     put.unwrap();
     assert_eq!(delivered, 1);
 }
@@ -80,7 +79,7 @@ async fn a_tail_is_stored_if_only_its_response_is_lost() {
 #[tokio::test(start_paused = true)]
 async fn a_conflict_does_not_count_as_a_stored_tail() {
     let (fixture, _) = fixture(Fault::Conflict, &[Operation::Put]).await;
-    assert!(fixture.tier.backup().put_tail(tail(), Some(1), 1).await.is_err());
+    assert!(fixture.tier.backup().put_tail(tail(), 1, 1).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]

@@ -74,9 +74,6 @@ impl Removal {
         let topology = metadata.topology();
         let (tenant, name) = request.name.split_once('/').unwrap_or(("", &request.name));
         let topic_id = topology.topic_by_name(tenant, name).map_or(Uuid::ZERO, |topic| topic.id);
-        if topology.level < level::FORGET {
-            return Err(Code::Conflict.because("this needs metadata level 7: finalize the upgrade"));
-        }
         if request.before_ms > Some(metadata.cluster_now_ms() + CLOCK_ERROR_MAX_MS) {
             return Err(Code::Invalid.because("the time is in the future"));
         }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use strandline_metadata::{Topic, level};
+use strandline_metadata::Topic;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::own_settings::TIER_SEAL_MAX_AGE;
 use strandline_settings::topic_settings::MAX_COMPACTION_LAG_MS;
@@ -191,9 +191,6 @@ impl Schedule {
     fn topics(&self) -> Vec<Arc<Topic>> {
         let settings = &self.forgetter.parts.settings;
         let topology = self.forgetter.parts.metadata.topology();
-        if topology.level < level::FORGET {
-            return Vec::new();
-        }
         let has_default = settings.topic(&BTreeMap::new()).compaction_lag_max.is_some();
         let candidates = topology
             .topics()

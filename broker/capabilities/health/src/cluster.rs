@@ -6,7 +6,6 @@ use strandline_admin_api::types::{HealthFinding, HealthKind};
 use strandline_metadata::controller::{Replacement, replacements};
 use strandline_metadata::{
     BrokerRegistration, ClockProblem, MemberStatus, Metadata, Topology, describe_clock_difference,
-    level,
 };
 
 use crate::partitions::about_partitions;
@@ -129,14 +128,8 @@ pub(crate) fn shared_addresses(topology: &Topology) -> Vec<HealthFinding> {
                 .push(broker.broker_id);
         }
     }
-    // An older broker could not read a report with the new kind.
-    let kind = if level::allows(topology.level, level::ADDRESS_AND_LOSS_FINDINGS) {
-        HealthKind::SharedAddress
-    } else {
-        HealthKind::RefusesWrites
-    };
     let finding = |((name, host, port), brokers): ((&str, String, _), Vec<i32>)| {
-        let finding = kind.finding(
+        let finding = HealthKind::SharedAddress.finding(
             format!("{} brokers have {name}://{host}:{port} in advertised.listeners", brokers.len()),
             "Clients cannot reach the leader of a partition, so their requests time out.",
             "Give each its own name, as in b{id}.example.com, and route by the TLS server name: see \

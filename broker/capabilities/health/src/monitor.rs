@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
-use strandline_metadata::{Metadata, NO_BROKER, level};
+use strandline_metadata::{Metadata, NO_BROKER};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::Uuid;
 use strandline_replica::tier::RecoveryPointMeter;
@@ -130,7 +130,7 @@ impl HealthMonitor {
         let HealthOptions { metadata, link, .. } = &self.0.options;
         let controller = metadata.controller_id();
         if controller != metadata.broker_id()
-            && self.can_answer(controller)
+            && metadata.topology().brokers.contains_key(&controller)
             && let Ok(report) =
                 HEALTH.call(link.as_ref(), controller, &question, CONTROLLER_TIMEOUT).await
         {
@@ -141,20 +141,11 @@ impl HealthMonitor {
         self.make_report().boxed().await
     }
 
-    /// A broker of an older version has no findings.
-    fn can_answer(&self, broker: i32) -> bool {
-        let topology = self.0.options.metadata.topology();
-        topology
-            .brokers
-            .get(&broker)
-            .is_some_and(|broker| broker.levels.1 >= level::HEALTH_FINDINGS)
-    }
-
     async fn make_report(&self) -> Arc<Report> {
         let HealthOptions { metadata, settings, link, .. } = &self.0.options;
         let (own, has_leader) = (metadata.broker_id(), metadata.controller_id() != NO_BROKER);
         let others = metadata.topology().live_brokers().map(|it| it.broker_id).collect::<Vec<_>>();
-        let others = others.into_iter().filter(|id| *id != own && self.can_answer(*id));
+        let others = others.into_iter().filter(|id| *id != own);
         let answers = join_all(others.map(|id| async move {
             let answer = HEALTH.call(link.as_ref(), id, &Question::Local, BROKER_TIMEOUT).await;
             answer.map_err(|error| (id, Some(error.to_string())))

@@ -161,7 +161,7 @@ fn outside_zones(
     let mut without_broker = Vec::new();
     let mut without_replica = Vec::new();
     for topic in topology.topics() {
-        let zones = LeaderZones::new(topology, &topic.configs, &default);
+        let zones = LeaderZones::new(&topic.configs, &default);
         let unknown = zones.unknown(topology);
         for (partition, registration) in (0..).zip(&topic.partitions) {
             let tp = TopicPartition { topic_id: topic.id, partition };

@@ -8,12 +8,10 @@ use parking_lot::Mutex;
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_bucket::Severity;
 use strandline_carrier::Carriers;
-use strandline_metadata::{Metadata, level};
+use strandline_metadata::Metadata;
 use strandline_replica::Partitions;
 use strandline_settings::Settings;
-use strandline_settings::own_settings::{
-    DEFAULT_LEADER_ZONES, DEFAULT_REPLICATION_PATH, REPLICATION_STORE_URL, TIER_CHECK_INTERVAL,
-};
+use strandline_settings::own_settings::{REPLICATION_STORE_URL, TIER_CHECK_INTERVAL};
 use strandline_supervisor::{Job, JobSpec, Supervisor};
 use strandline_tiering::store::{BucketLocation, check_for_replication};
 
@@ -35,7 +33,6 @@ const COSTS_MONEY: &str =
 /// Reports why this broker pays for traffic between zones despite `replication.path=store`.
 #[derive(Debug)]
 pub struct ReplicationStoreHealth {
-    settings: Arc<Settings>,
     metadata: Metadata,
     partitions: Arc<Partitions>,
     /// `None` without `replication.store.url`.
@@ -47,7 +44,7 @@ pub struct ReplicationStoreHealth {
 impl ReplicationStoreHealth {
     /// Starts to check the bucket's configuration, unless `tier.check.interval` is 0.
     pub fn start(
-        settings: Arc<Settings>,
+        settings: &Settings,
         metadata: Metadata,
         partitions: Arc<Partitions>,
         carriers: Option<Arc<Carriers>>,
@@ -56,7 +53,7 @@ impl ReplicationStoreHealth {
         let interval = settings.get(&TIER_CHECK_INTERVAL);
         let bucket = settings.get(&REPLICATION_STORE_URL).and_then(|url| url.trim().parse().ok());
         let bucket_problems = Mutex::default();
-        let this = Arc::new(Self { settings, metadata, partitions, carriers, bucket_problems });
+        let this = Arc::new(Self { metadata, partitions, carriers, bucket_problems });
         if let Some(bucket) = bucket.filter(|_| !interval.is_zero()) {
             supervisor.spawn_job(CHECK, |job| Arc::clone(&this).watch(bucket, interval, job));
         }
@@ -81,19 +78,6 @@ impl ReplicationStoreHealth {
             }
             job.pause(interval.clamp(Duration::from_secs(1), CHECK_INTERVAL_MAX)).await;
         }
-    }
-
-    /// A change at run time is refused before level 7, but a broker's file is not.
-    fn ignored_defaults(&self) -> Option<HealthFinding> {
-        let is_set = self.settings.get(&DEFAULT_REPLICATION_PATH) == "store"
-            || !self.settings.get(&DEFAULT_LEADER_ZONES).is_empty();
-        let finding = HealthKind::Job.finding(
-            "default.replication.path and default.leader.zones have no effect before level 7",
-            COSTS_MONEY,
-            "Upgrade all brokers, and run `strandline cluster upgrade --finalize`.",
-        );
-        // Older brokers know the kind `job`, and a notice does not stop a rolling upgrade.
-        is_set.then(|| finding.about("zone defaults").into_notice())
     }
 
     fn missing_setting(&self) -> Option<HealthFinding> {
@@ -133,9 +117,6 @@ impl ReplicationStoreHealth {
 
 impl HealthSource for ReplicationStoreHealth {
     fn local_findings(&self) -> Vec<HealthFinding> {
-        if self.metadata.topology().level < level::STORE_REPLICATION {
-            return Vec::from_iter(self.ignored_defaults());
-        }
         let mut found = self.bucket_problems.lock().clone();
         found.extend(self.missing_setting());
         found.extend(self.fallback());

@@ -609,7 +609,7 @@ impl Fetcher {
 
     async fn pack(&self, partition: &Arc<Partition>, batch: &Bytes) -> Option<Bytes> {
         let options = &self.inner.options;
-        // Links of level 8 pack nothing.
+        // A migrated cluster packs them after its first restore point.
         if options.metadata.topology().stored_level() < level::PACKING_OF_ALL_TOPICS
             || !partition.may_pack(batch, &options.metadata)
         {

@@ -111,7 +111,7 @@ impl Inner {
         let Some(topic) = topology.topic_by_name(self.tenant.name(), name) else { return false };
         let prefix = SchemaValidation::prefix_of_topic(&topic.configs);
         let is_in_its_context = subject.strip_suffix(split_subject(subject).1) == Some(&prefix);
-        match self.states.of(&topology, topic) {
+        match self.states.of(topic) {
             Some(linked) => linked.is_open() && (is_in_its_context || link.selects_local(name)),
             None => is_in_its_context,
         }

@@ -1,18 +1,14 @@
 //! Reads and changes the states of linked topics.
 //!
-//! From level 4 on they are in the metadata, and the controller drives cutovers. Before that, each
-//! broker keeps what it knows in memory, and drives the cutovers that it was asked for.
+//! They are in the metadata, and the controller drives cutovers.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::try_join_all;
-use parking_lot::Mutex;
 use strandline_admin_api::types::{LinkedState as State, TopicState};
 use strandline_metadata::records::{ConfigChange, LinkStateChange, SetConfigs, SetLinkStates};
 use strandline_metadata::{
-    LinkNote, LinkNoteKind, LinkPhase, LinkState, Metadata, ProposeError, Topic, Topology,
-    resource_type,
+    LinkNote, LinkNoteKind, LinkPhase, LinkState, Metadata, ProposeError, Topic, resource_type,
 };
 use strandline_protocol::Uuid;
 use strandline_security::Tenant;
@@ -89,42 +85,35 @@ pub(crate) struct States {
     metadata: Metadata,
     /// Whose topics these are.
     tenant: Tenant,
-    /// The states while the metadata is below level 4.
-    in_memory: Mutex<BTreeMap<Uuid, Arc<LinkState>>>,
 }
 
 impl States {
     pub(crate) fn new(metadata: Metadata, tenant: Tenant) -> Self {
-        Self { metadata, tenant, in_memory: Mutex::default() }
+        Self { metadata, tenant }
     }
 
     /// Whether this broker drives the cutovers that it sees.
     pub(crate) fn is_driver(&self) -> bool {
-        let metadata = &self.metadata;
-        !metadata.topology().stores_link_states() || metadata.is_controller()
+        self.metadata.is_controller()
     }
 
     /// Links never write to the topics of another tenant, whatever their configs say.
-    pub(crate) fn of(&self, topology: &Topology, topic: &Arc<Topic>) -> Option<Linked> {
+    pub(crate) fn of(&self, topic: &Arc<Topic>) -> Option<Linked> {
         if *topic.tenant != *self.tenant.name() {
             return None;
         }
-        let state = match topology.stores_link_states() {
-            true => topic.link_state(),
-            false => topic.link_state_from(self.in_memory.lock().get(&topic.id)),
-        };
-        Some(Linked { topic: Arc::clone(topic), state: state? })
+        Some(Linked { topic: Arc::clone(topic), state: topic.link_state()? })
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<Linked> {
         let topology = self.metadata.topology();
-        self.of(&topology, topology.topic_by_name(self.tenant.name(), name)?)
+        self.of(topology.topic_by_name(self.tenant.name(), name)?)
     }
 
     /// The selected topics, sorted by name.
     pub(crate) fn find(&self, is_wanted: impl Fn(&Linked) -> bool) -> Vec<Linked> {
         let topology = self.metadata.topology();
-        let linked = topology.topics().filter_map(|topic| self.of(&topology, topic));
+        let linked = topology.topics().filter_map(|topic| self.of(topic));
         let mut found: Vec<_> = linked.filter(is_wanted).collect();
         found.sort_unstable_by(|one, other| one.name().cmp(other.name()));
         found
@@ -146,7 +135,7 @@ impl States {
             let topology = self.metadata.topology();
             let mut changed = Vec::new();
             for topic in topics.iter().filter_map(|id| topology.topic(id)) {
-                let Some(Linked { topic, state }) = self.of(&topology, topic) else {
+                let Some(Linked { topic, state }) = self.of(topic) else {
                     continue;
                 };
                 let mut next = LinkState::clone(&state);
@@ -156,11 +145,10 @@ impl States {
                     changed.push(Linked { topic, state: Arc::new(next) });
                 }
             }
-            match (changed.is_empty(), topology.stores_link_states()) {
-                (true, _) => return Ok(()),
-                (false, true) => self.store(&changed).await?,
-                (false, false) => self.remember(&changed).await?,
+            if changed.is_empty() {
+                return Ok(());
             }
+            self.store(&changed).await?;
         }
     }
 
@@ -175,25 +163,6 @@ impl States {
             proposals.push(self.metadata.propose(command));
         }
         try_join_all(proposals).await.map(drop)
-    }
-
-    async fn remember(&self, changed: &[Linked]) -> Result<(), ProposeError> {
-        let mut openings = Vec::new();
-        for linked in changed {
-            if linked.is_open() && linked.topic.active_link().is_some() {
-                openings.push(self.set_link(&linked.topic, ""));
-            }
-        }
-        try_join_all(openings).await?;
-        let topology = self.metadata.topology();
-        let mut states = self.in_memory.lock();
-        for Linked { topic, state } in changed {
-            if states.get(&topic.id).is_none_or(|known| known.version < state.version) {
-                states.insert(topic.id, Arc::clone(state));
-            }
-        }
-        states.retain(|id, _| topology.topic(id).is_some());
-        Ok(())
     }
 
     /// Sets the link that writes to a topic, which starts with a fresh state.

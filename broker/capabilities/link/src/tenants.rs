@@ -59,15 +59,10 @@ impl Inner {
         };
         check_size(definition)?;
         definition.client.confined_security(confinement)?;
-        let (tenant, topology) = (&self.tenant, self.options.metadata.topology());
+        let tenant = &self.tenant;
         let refuse = |reason: String| Err(OpenError::NotAllowed(reason));
         if let Some(reason) = self.suspension() {
             return refuse(reason);
-        }
-        if !topology.stores_tenants() {
-            return refuse(
-                "tenants can have links after `strandline cluster upgrade --finalize`".to_owned(),
-            );
         }
         if !self.has_link(&definition.name) && self.definitions().len() >= TENANT_LINKS_MAX {
             return refuse(format!(

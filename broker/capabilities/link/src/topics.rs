@@ -8,7 +8,7 @@ use strandline_metadata::controller::place_partitions;
 use strandline_metadata::records::{
     ConfigChange, CreatePartitions, CreateTopic, PartitionAssignment, SetConfigs, config_values,
 };
-use strandline_metadata::{LinkNoteKind, ProposeError, Topic, level, resource_type};
+use strandline_metadata::{LinkNoteKind, ProposeError, Topic, resource_type};
 use strandline_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
@@ -179,7 +179,6 @@ impl Session {
         };
         let mut changes =
             defaults.changes(&topic.configs, &state.source_configs, &configs.followed);
-        changes.retain(|name, _| topic.configs.contains_key(name) || self.can_store(name));
         self.inner.conform_changes(&topic.configs, &mut changes);
         keep_protected(&topic.configs, &mut changes);
         let existing = topic.partitions.len();
@@ -245,12 +244,6 @@ impl Session {
         TopicPolicy::of(&topology, &options.settings, tenant).initial_replicas(&topology)
     }
 
-    /// Whether the release of the cluster's level knows a topic config, as a rollback requires.
-    pub(crate) fn can_store(&self, name: &str) -> bool {
-        let needed = strandline_settings::topic_settings::level_of(name);
-        level::allows(self.inner.options.metadata.topology().level, needed)
-    }
-
     fn default_replication_factor(&self) -> usize {
         usize::try_from(self.inner.options.settings.get(&DEFAULT_REPLICATION_FACTOR)).unwrap_or(1)
     }
@@ -263,9 +256,7 @@ impl Session {
         defaults: &Defaults<'_>,
     ) -> Result<CreateTopic> {
         let given = source.configs.as_ref().map_err(|reason| anyhow!("{reason}"))?;
-        let (mut configs, mut skipped) = defaults.initial(given);
-        skipped
-            .extend(configs.extract_if(.., |name, _| !self.can_store(name)).map(|(name, _)| name));
+        let (mut configs, skipped) = defaults.initial(given);
         if !skipped.is_empty() {
             tracing::warn!(topic = local, configs = ?skipped, "skipped configs of a linked topic that this cluster does not support");
         }

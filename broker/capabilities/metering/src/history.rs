@@ -9,7 +9,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_admin_api::types::{ListUsage, Usage, UsageGrouping};
 use strandline_admin_api::{Code, Page, Problem, Result};
 use strandline_metadata::records::ReportUsage;
-use strandline_metadata::{Metadata, MeteredUsage, UsageFigures, UsageHour, level};
+use strandline_metadata::{Metadata, MeteredUsage, UsageFigures, UsageHour};
 use strandline_metrics::Measure;
 use strandline_protocol::codec::decode_versioned;
 use strandline_tiering::{Tier, TierError, UsageStore};
@@ -89,12 +89,6 @@ impl History {
             return Err(Code::Unavailable.because(
                 "this broker cannot reach a majority of the voters, so its figures may be \
                  outdated: try again, or ask another broker",
-            ));
-        }
-        if self.metadata.topology().level < level::TENANTS {
-            return Err(Code::Conflict.because(
-                "usage is not metered until the upgrade is complete: run `strandline cluster \
-                 upgrade --finalize`",
             ));
         }
         let recent = self.metadata.tables().metered();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use strandline_metadata::records::{ForgetUsage, ReportUsage};
-use strandline_metadata::{Metadata, ProposeError, level};
+use strandline_metadata::{Metadata, ProposeError};
 use strandline_metrics::{Measure, Meters as _};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::encode_versioned;
@@ -137,11 +137,7 @@ impl Reporter {
         }
     }
 
-    /// Before level 4 nothing is reported, so hours that close until then are dropped.
     async fn report(&self, is_last: bool) -> Result<(), ProposeError> {
-        if self.metadata.topology().level < level::TENANTS {
-            return Ok(());
-        }
         for rows in self.counters.unreported(is_last).chunks(ROWS_PER_REPORT) {
             self.metadata.propose(ReportUsage { rows: rows.to_vec() }).await?;
         }

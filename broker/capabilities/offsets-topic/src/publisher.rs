@@ -92,7 +92,7 @@ impl OffsetsTopic {
 
     async fn resize(&self) -> Result<()> {
         let topology = self.metadata.topology();
-        let may_resize = self.metadata.is_controller() && topology.supports_reassignment();
+        let may_resize = self.metadata.is_controller();
         let topic = topology.topic_by_name("", OFFSETS_TOPIC);
         let Some(topic) = topic.filter(|topic| may_resize && topic.is_derived()) else {
             return Ok(());
@@ -166,7 +166,7 @@ impl OffsetsTopic {
         let default = usize::try_from(self.settings.get(&DEFAULT_REPLICATION_FACTOR))?;
         let factor = replicas::initial_factor(topology, default);
         let default_zones = self.settings.get(&DEFAULT_LEADER_ZONES);
-        let zones = LeaderZones::new(topology, &configs, &default_zones);
+        let zones = LeaderZones::new(&configs, &default_zones);
         let seed = OFFSETS_TOPIC.as_bytes();
         let placed = place_in_zones(topology, &zones, 0, PARTITIONS.into(), factor, seed);
         let command = CreateTopic {

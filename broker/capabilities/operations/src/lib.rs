@@ -15,7 +15,7 @@
 //! changes nothing. An operation belongs to one life of the cluster: after a restore, in a copy, or
 //! after the loss of a majority it is marked as interrupted.
 //!
-//! Below metadata level 5, and on a read-only replica, nothing is recorded.
+//! On a read-only replica, nothing is recorded.
 
 mod entry;
 mod keeper;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use strandline_admin_api::types::{Operation, OperationKind, OperationState};
 use strandline_admin_api::{Code, Endpoint, Name, Problem, Result};
 use strandline_metadata::records::PutOperation;
-use strandline_metadata::{Metadata, ProposeError, level};
+use strandline_metadata::{Metadata, ProposeError};
 use strandline_protocol::clock::Clock;
 use strandline_resources::random_bytes;
 use strandline_supervisor::{Backoff, Phase, Supervisor};
@@ -105,7 +105,7 @@ impl Operations {
 
     /// Whether operations are in the metadata.
     pub fn are_recorded(&self) -> bool {
-        !self.is_read_only && self.metadata.topology().level >= level::OPERATIONS
+        !self.is_read_only
     }
 
     /// Those that this broker runs or has run since its start.

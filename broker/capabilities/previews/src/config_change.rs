@@ -77,7 +77,7 @@ impl Consequences {
             return;
         }
         let remedy = match after.packs && topology.stored_level() < level::PACKING_OF_ALL_TOPICS {
-            true => "Finalize the upgrade first",
+            true => "Create a restore point first",
             false => "Raise retention.bytes first",
         };
         self.warnings.push(format!(

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource, Loss};
 use strandline_backup::date;
+use strandline_metadata::Topic;
 use strandline_metadata::records::SetConfigs;
-use strandline_metadata::{Topic, level};
 use strandline_metrics::topic_label;
 use strandline_protocol::{TopicPartition, Uuid};
 
@@ -48,10 +48,7 @@ impl Previews {
         mut changes: Vec<(Arc<Topic>, Deletion)>,
         configs: &str,
     ) -> Shortenings {
-        // An older broker could not read a report with the notice.
-        let is_readable =
-            level::allows(self.options.metadata.topology().level, level::ADDRESS_AND_LOSS_FINDINGS);
-        changes.retain(|(topic, _)| is_readable && self.is_stored(topic));
+        changes.retain(|(topic, _)| self.is_stored(topic));
         let mut losses: Vec<_> = changes.iter().zip(self.losses(&changes).await).collect();
         losses.retain(|(_, loss)| loss.offsets > loss.all_offsets / 2);
         losses.sort_by_key(|(_, loss)| std::cmp::Reverse(loss.bytes));

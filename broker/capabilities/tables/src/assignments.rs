@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use strandline_checksum::crc32c;
-use strandline_metadata::{EPOCHS_PER_LIFE, REJECTED_SUFFIX, Topic, Topology, level};
+use strandline_metadata::{EPOCHS_PER_LIFE, REJECTED_SUFFIX, Topic, Topology};
 use strandline_protocol::Uuid;
 use strandline_settings::{TableConfig, TableMode, TableRebuild};
 use strandline_table_protocol::{Assignment, Definition, Mode};
@@ -22,13 +22,7 @@ impl Tables {
     }
 
     pub(crate) fn config(&self, topic: &Topic) -> TableConfig {
-        let mut config = self.parts.settings.topic(&topic.configs).table;
-        // An earlier level cannot store the configs that override a refusal.
-        if !level::allows(self.parts.metadata.topology().level, level::EXACT_TABLE_REBUILDS) {
-            config.rebuild = TableRebuild::Lossy;
-            config.allows_repeated_keys = true;
-        }
-        config
+        self.parts.settings.topic(&topic.configs).table
     }
 
     /// `None` if there is nothing to do for the topic, or it cannot be done now.
@@ -73,9 +67,7 @@ impl Tables {
             snapshot_retention,
             rebuilds_exactly: rebuild != TableRebuild::Lossy,
             forgotten_ends: table.forgotten_ends.clone(),
-            keeps_unchanged: level::allows(topology.level, level::UNCHANGED_VALUES),
-            copies_states: level::allows(topology.level, level::TABLE_STATE_COPIES)
-                && self.external_catalog().is_some(),
+            copies_states: self.external_catalog().is_some(),
             definition,
         })
     }

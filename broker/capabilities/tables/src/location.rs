@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use strandline_admin_api::types::TableCatalog;
 use strandline_admin_api::{Code, Result};
-use strandline_metadata::{Topic, Topology, level};
+use strandline_metadata::{Topic, Topology};
 use strandline_protocol::Uuid;
 use strandline_settings::own_settings::{TABLE_AZURE_LOCATION, TABLE_CATALOG_WAREHOUSE};
 use strandline_tiering::store::Cloud;
@@ -78,9 +78,8 @@ impl Location {
 
     /// The key of the directory of a topic's tables.
     pub(crate) fn prefix(&self, topology: &Topology, topic: &Topic) -> String {
-        let has_folder =
-            !topic.tenant.is_empty() && level::allows(topology.level, level::TABLE_FOLDERS);
-        let folder = topology.table_folders(&topic.tenant).next().filter(|_| has_folder);
+        let folder =
+            topology.table_folders(&topic.tenant).next().filter(|_| !topic.tenant.is_empty());
         self.prefix_of(topic.id, folder.as_deref(), stored_location(topic))
     }
 
@@ -127,12 +126,7 @@ impl Tables {
     }
 
     pub(crate) fn location(&self) -> Result<Location> {
-        let form =
-            match level::allows(self.parts.metadata.topology().level, level::AZURE_TABLE_LOCATIONS)
-            {
-                true => self.parts.settings.get(&TABLE_AZURE_LOCATION),
-                false => "dfs".to_owned(),
-            };
+        let form = self.parts.settings.get(&TABLE_AZURE_LOCATION);
         Location::new(self.parts.locator.locations().current, self.keys(), &form)
             .ok_or_else(|| Code::NoStore.because("tables need a directory or a bucket in tier.url"))
     }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use strandline_admin_api::{Code, Result};
-use strandline_metadata::{Topic, level, topic_of_subject};
+use strandline_metadata::{Topic, topic_of_subject};
 use strandline_registry::{Caller, Wanted};
 use strandline_schema::{Part, SchemaId};
 use strandline_security::{Authorizer, Operation, Principal, Resource, Tenant};
@@ -53,9 +53,7 @@ impl Tables {
             |error: &strandline_registry::Error| error.is(strandline_registry::Code::Forbidden);
         Ok(match find(|rules, table, operation, subject| rules.check(table, operation, subject)) {
             Ok(found) => {
-                if self.config(topic).is_upsert
-                    && level::allows(topology.level, level::EXACT_TABLE_REBUILDS)
-                {
+                if self.config(topic).is_upsert {
                     self.change_state(topic.id, |_, _, state| {
                         state.add_schema(&found.context, found.id);
                         Ok(())

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use strandline_admin_api::{Code, Result};
 use strandline_metadata::records::{SetTableState, TableContents, TableProgress, TableStateRecord};
-use strandline_metadata::{ProposeError, Refusal, Topic, Topology, level};
+use strandline_metadata::{ProposeError, Refusal, Topic, Topology};
 use strandline_protocol::Uuid;
 use strandline_settings::TableRebuild;
 use strandline_table_protocol::{Assignment, Commit, Contents, LOSSY_REMEDY, Report};
@@ -163,8 +163,7 @@ impl Tables {
                 }
                 state.progress = self.progress(topology, assignment, commit, state.progress.accepted_configs);
             }
-            if (report.commit.is_some() || report.complete_ms.is_some())
-                && level::allows(topology.level, level::EXACT_TABLE_REBUILDS)
+            if report.commit.is_some() || report.complete_ms.is_some()
             {
                 state.progress.unclean_epochs = topic.unclean_epochs();
                 if assignment.definition.is_some() {
@@ -179,8 +178,8 @@ impl Tables {
                     tracing::warn!(topic = %crate::tables::label("", topic), "a table is blocked: {problem}");
                 }
                 (state.problem, state.is_blocked) = (problem.into(), is_blocked);
-state.is_tenants_problem = level::allows(topology.level, level::TABLE_DIFFERENCES)
-                    && report.problem.as_ref().is_some_and(|problem| problem.is_tenants);
+                state.is_tenants_problem =
+                    report.problem.as_ref().is_some_and(|problem| problem.is_tenants);
             }
             let wait = self.config(topic).retention_wait.unwrap_or(Duration::MAX);
             let refresh = REFRESH_INTERVAL_MAX.min(wait / 4);
@@ -210,17 +209,9 @@ state.is_tenants_problem = level::allows(topology.level, level::TABLE_DIFFERENCE
             files: of.files.cast_signed(),
         };
         let catalog = self.external_catalog();
-        let (differences, differed_commit) =
-            match level::allows(topology.level, level::TABLE_DIFFERENCES) {
-                true => (
-                    commit.differences.iter().map(|text| text.as_str().into()).collect(),
-                    commit.differed_commit,
-                ),
-                false => Default::default(),
-            };
         TableProgress {
-            differences,
-            differed_commit,
+            differences: commit.differences.iter().map(|text| text.as_str().into()).collect(),
+            differed_commit: commit.differed_commit,
             commit: commit.number,
             committed_ms: self.parts.metadata.cluster_now_ms(),
             store_id: topology.tier_store_id,
@@ -228,8 +219,7 @@ state.is_tenants_problem = level::allows(topology.level, level::TABLE_DIFFERENCE
             catalog_name: catalog.as_ref().map_or("", |_| &assignment.name).into(),
             catalog: catalog.unwrap_or_default().into(),
             is_upsert: commit.is_upsert,
-            rebuild_may_differ: commit.has_keys_at_risk
-                && level::allows(topology.level, level::EXACT_TABLE_REBUILDS),
+            rebuild_may_differ: commit.has_keys_at_risk,
             accepted_configs,
             ends: commit.ends.clone(),
             skipped: commit.skipped,

@@ -64,7 +64,7 @@ const METRICS_INTRO: &str =
     "Set with IncrementalAlterConfigs on a resource of type CLIENT_METRICS.";
 
 /// The subjects and settings that `contents.txt` lists for one section.
-pub(super) fn contents(title: &str) -> impl Iterator<Item = &'static str> {
+fn contents(title: &str) -> impl Iterator<Item = &'static str> {
     let header = format!("[{title}]");
     let lines = include_str!("contents.txt").lines().skip_while(move |line| *line != header);
     lines.skip(1).take_while(|line| !line.is_empty())
@@ -183,6 +183,17 @@ mod tests {
             let declared = names.iter().filter(|other| *other == name).count();
             let listed = page.matches(&format!("#### `{name}`\n")).count();
             assert_eq!(listed, declared, "list `{name}` once in contents.txt");
+        }
+    }
+
+    /// After a rollback, the previous release could not change a topic or group with such a config.
+    /// The first one needs a check of the cluster's level in AlterConfigs, CreateTopics and links.
+    #[test]
+    fn no_config_of_topics_or_groups_is_newer_than_the_previous_release() {
+        let words =
+            ["Topics", "Groups"].into_iter().flat_map(contents).flat_map(str::split_whitespace);
+        for (name, level) in words.filter_map(|word| word.split_once(':')) {
+            assert!(level.parse::<i32>().unwrap() <= 9, "{name}");
         }
     }
 

@@ -253,7 +253,7 @@ settings! {
             validator: TIER_URL_RULE,
         };
     CLUSTER_REPLICATION_COMPRESSION: String = BrokerStatic(Own) "cluster.replication.compression",
-        "Which followers get records compressed with zstd, from level 7 on: `all`, those in other \
+        "Which followers get records compressed with zstd: `all`, those in other \
          `zones` (`broker.rack`), or `none`. Batches that producers have compressed are sent as they \
          are, and every replica stores the original bytes." {
             default: Fallback::Text("all"),
@@ -449,9 +449,16 @@ settings! {
         };
     METADATA_INITIAL_LEVEL: Option<i32> = BrokerStatic(Own) "metadata.initial.level",
         "The metadata level of a new cluster; by default, the highest that this version supports. \
-         A lower level lets brokers of an older version join, until you run `strandline cluster \
-         upgrade --finalize`." {
-            validator: Validator::AtLeast(1),
+         Level 9 lets brokers of version 0.9.0 join, until you run `strandline cluster upgrade \
+         --finalize`." {
+            validator: Validator::AtLeast(9),
+        };
+    METADATA_MIGRATE: bool = BrokerStatic(Own) "metadata.migrate",
+        "Whether a cluster below metadata level 9 is raised to the current level when its brokers \
+         start. Stop all brokers first. This cannot be undone. Without it, such a broker exits and \
+         changes nothing. It has no effect on a cluster at level 9 or higher." {
+            default: Fallback::Text("false"),
+            dev: Some("true"),
         };
     METADATA_RESERVE: i64 = BrokerStatic(Own) "metadata.reserve",
         "Disk space reserved for the Raft log, its snapshot and the next snapshot, regardless of \
@@ -573,8 +580,8 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     TIER_COMPRESSION: String = BrokerStatic(Own) "tier.compression",
-        "How new objects are compressed in the bucket: segments from level 5 on, and tails \
-         from level 6 on. Clients get the original bytes, and retention, limits and bills count those." {
+        "How new segments and tails are compressed in the bucket. Clients get the original bytes, \
+         and retention, limits and bills count those." {
             default: Fallback::Text("zstd"),
             validator: Validator::OneOf(&["zstd", "none"]),
         };
@@ -613,8 +620,8 @@ settings! {
             validator: Validator::AtLeast(0),
         };
     TIER_MERGE_RATE: u64 = BrokerStatic(Own) "tier.merge.rate",
-        "The bytes per second that a broker reads to merge small segments in the bucket, \
-         from level 5 on. A segment counts at least 64 KiB. 0 turns merging off." {
+        "The bytes per second that a broker reads to merge small segments in the bucket. \
+         A segment counts at least 64 KiB. 0 turns merging off." {
             default: Fallback::Text("8388608"),
             unit: Unit::Bytes,
             validator: Validator::AtLeast(0),

@@ -413,7 +413,7 @@ settings! {
     REPLICATION_PATH: String = Topic "replication.path",
         "How records reach followers in other zones (`broker.rack`). With `store` they go through \
          the bucket of replication.store.url, which avoids the price of traffic between zones. \
-         Producers then wait some hundred milliseconds, and acks=1 acts as acks=all. It needs level 7." {
+         Producers then wait some hundred milliseconds, and acks=1 acts as acks=all." {
             default: Fallback::Text("direct"),
             validator: REPLICATION_PATHS,
             synonyms: &["default.replication.path"],
@@ -602,12 +602,4 @@ settings! {
             validator: Validator::AtLeast(1_000),
             stored_data: "older snapshots expire, and the files that only they need are deleted.",
         };
-}
-
-/// The metadata level of the first release that supports a config of topics or groups.
-pub fn level_of(name: &str) -> i32 {
-    let lines = ["Topics", "Groups"].into_iter().flat_map(super::docs::contents);
-    let mut listed = lines.flat_map(|line| line.split(' '));
-    let level = listed.find_map(|word| word.strip_prefix(name)?.strip_prefix(':')?.parse().ok());
-    level.unwrap_or(1)
 }

@@ -30,8 +30,7 @@ const ELECTIONS_AT_ONCE: usize = 256;
 const ELECTION_TIMEOUT_MS: i32 = 25_000;
 
 /// What an unclean election has done if it gives no report.
-const UNCOMPARED: &str = "the first live replica leads it; copies are compared only after \
-                          `strandline cluster upgrade --finalize`";
+const UNCOMPARED: &str = "the first live replica leads it";
 
 /// Maximum number of partitions that a message lists by name.
 const NAMED_PARTITIONS_MAX: usize = 10;

@@ -25,9 +25,6 @@ use super::replication::Replication;
 use super::topic::{TopicHandle, log_options};
 use super::visits::Visit;
 
-/// The largest batch that brokers from before level 4 replicate.
-const LEVEL_3_BATCH_BYTES_MAX: usize = 32 << 20;
-
 type Configs = Arc<BTreeMap<String, String>>;
 
 /// A topic that has changed, and those of its partitions that are affected.
@@ -54,10 +51,8 @@ pub struct Applier {
     replication: Option<Arc<Replication>>,
     last: Arc<Topology>,
     dynamic: (Option<Configs>, Option<Configs>),
-    /// Settings, the level or the slow broker have changed, and not all topics have been updated yet.
+    /// Settings or the slow broker have changed, and not all topics have been updated yet.
     has_new_settings: bool,
-    /// Whether compacted topics may be in the object store.
-    has_compacted_tier: bool,
     /// The last `max.message.bytes` above the limit that was reported: all topics may inherit it.
     reported_message_bytes: usize,
 }
@@ -82,7 +77,6 @@ impl Applier {
             last: Arc::default(),
             dynamic: (None, None),
             has_new_settings: false,
-            has_compacted_tier: true,
             reported_message_bytes: 0,
         }
     }
@@ -150,10 +144,6 @@ impl Applier {
         }
         self.has_new_settings |= self.apply_settings(&topology);
         self.has_new_settings |= topology.slow_broker() != self.last.slow_broker();
-        self.journal.limit_batches(match topology.level {
-            strandline_metadata::level::LARGE_BATCHES.. => BATCH_BYTES_MAX,
-            _ => LEVEL_3_BATCH_BYTES_MAX,
-        });
         let changed: Vec<ChangedTopic<'_>> =
             topology.topics().filter_map(|topic| self.changes_of(topic, &topology)).collect();
         let gone: Vec<Uuid> = self
@@ -231,7 +221,7 @@ impl Applier {
             if let Some(topic) = self.last.topic(&tp.topic_id)
                 && let Some(registration) = topic.partition(tp.partition)
             {
-                self.assign_role(&partition, registration, &self.config(topic))?;
+                self.assign_role(&partition, registration, &self.settings.topic(&topic.configs))?;
             }
         }
         Ok(())
@@ -241,9 +231,8 @@ impl Applier {
     fn apply_settings(&mut self, topology: &Topology) -> bool {
         let of = |name: &str| topology.configs(resource_type::BROKER, "", name).cloned();
         let now = (of(""), of(&self.node_id.to_string()));
-        self.has_compacted_tier = topology.supports_compacted_tier();
         if now == self.dynamic {
-            return topology.level != self.last.level;
+            return false;
         }
         let (cluster, broker) = (now.0.clone(), now.1.clone());
         self.dynamic = now;
@@ -251,21 +240,12 @@ impl Applier {
         true
     }
 
-    /// The settings of a topic, as far as the level of the cluster allows them.
-    fn config(&self, topic: &Topic) -> TopicConfig {
-        let mut config = self.settings.topic(&topic.configs);
-        config.tiered &= self.has_compacted_tier || !config.cleanup_compact;
-        config.replicates_through_store &=
-            self.metadata.topology().level >= strandline_metadata::level::STORE_REPLICATION;
-        config
-    }
-
     fn assign_roles(&self, changed: &ChangedTopic<'_>) -> Result<(), LogError> {
         let mut assigned = Ok(());
         if self.partitions.topic(&changed.topic.id).is_none() {
             return assigned;
         }
-        let config = self.config(changed.topic);
+        let config = self.settings.topic(&changed.topic.configs);
         for (tp, registration) in &changed.partitions {
             if let Some(partition) = self.partitions.get(tp) {
                 let partition = self.assign_role(&partition, registration, &config);
@@ -277,7 +257,7 @@ impl Applier {
 
     fn apply_topic(&mut self, changed: &ChangedTopic<'_>) -> Result<(), LogError> {
         let topic = changed.topic;
-        let config = self.config(topic);
+        let config = self.settings.topic(&topic.configs);
         let bytes = config.max_message_bytes;
         if bytes > BATCH_BYTES_MAX && bytes != self.reported_message_bytes {
             self.reported_message_bytes = bytes;
@@ -361,10 +341,8 @@ impl Applier {
     ) -> Result<Arc<Partition>, LogError> {
         let log = self.journal.create_log(tp, self.options(config))?;
         let wakers = self.partitions.wakers().clone();
-        // Later logs are new. The check needs a leader that can hand over, which level 1 lacks.
-        let is_checked = self.last.index == 0
-            && self.replication.is_some()
-            && self.metadata.topology().supports_reassignment();
+        // Later logs are new.
+        let is_checked = self.last.index == 0 && self.replication.is_some();
         let start = log.log_start_offset();
         let replica = if is_checked { Replica::restarted(start) } else { Replica::new(start) };
         let partition = Partition::new(Arc::clone(handle), log, replica, wakers);

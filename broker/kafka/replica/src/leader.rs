@@ -46,8 +46,8 @@ pub struct Leadership<'a> {
     /// The replica that this broker is to transfer the leadership to.
     pub successor: Option<i32>,
     pub min_insync: usize,
-    /// The minimum that the metadata has; `None` at a level without one.
-    pub registered_min: Option<usize>,
+    /// The minimum that the metadata has.
+    pub registered_min: usize,
     /// Whether an unclean election has made this log the history, so that all of it is committed.
     pub is_unclean: bool,
     /// `replica.lag.time.max.ms`.
@@ -77,7 +77,7 @@ impl<'a> Leadership<'a> {
             successor: Some(registration.successor).filter(|successor| *successor != NO_BROKER),
             // As in Kafka: a topic cannot have more in-sync replicas than replicas.
             min_insync: min_insync.min(registration.replication_factor()),
-            registered_min: topology.supports_recovery().then_some(registration.min_isr),
+            registered_min: registration.min_isr,
             is_unclean: unclean_epoch == leader_epoch && *registration.isr == [leader],
             lag_max,
             slow: topology.slow_broker(),
@@ -212,7 +212,7 @@ pub struct Leader {
     staying: Vec<i32>,
     successor: Option<i32>,
     min_insync: usize,
-    registered_min: Option<usize>,
+    registered_min: usize,
     lag_max: Duration,
     /// A follower with a slow disk, and whether it is needed however many others are in sync.
     slow: Option<(i32, bool)>,
@@ -543,7 +543,7 @@ impl Leader {
 
     fn wanted_min(&self) -> Option<usize> {
         let own = self.min_insync.max(1);
-        self.registered_min.is_some_and(|registered| registered != own).then_some(own)
+        (self.registered_min != own).then_some(own)
     }
 
     /// Whether the replicas that are to go can do so, as far as this leader knows.
@@ -592,8 +592,7 @@ impl Leader {
         self.proposal_state = ProposalState::InFlight;
         let (leader_epoch, partition_epoch) = (self.leader_epoch, self.partition_epoch);
         let is_short = |p: &&Progress| (0..self.high_watermark).contains(&p.durable_end);
-        let was_in_sync =
-            |p: &&Progress| self.registered_min.is_some() && self.is_in_isr(p.replica);
+        let was_in_sync = |p: &&Progress| self.is_in_isr(p.replica);
         let incomplete = self.others.iter().filter(was_in_sync).filter(is_short);
         let incomplete = incomplete.map(|progress| progress.replica).collect();
         Some(IsrProposal {
@@ -611,8 +610,8 @@ impl Leader {
     }
 
     fn min_isr(&self) -> usize {
-        let registered = self.registered_min.filter(|_| keeps(Rule::RegisteredMinimum));
-        self.min_insync.max(registered.unwrap_or(1))
+        let registered = if keeps(Rule::RegisteredMinimum) { self.registered_min } else { 1 };
+        self.min_insync.max(registered)
     }
 
     /// Whether the ISR is too small to commit records, and a follower cannot store more.
@@ -711,7 +710,7 @@ mod tests {
             reassignment: None,
             successor: None,
             min_insync,
-            registered_min: None,
+            registered_min: min_insync.max(1),
             is_unclean: false,
             lag_max: LAG_MAX,
             slow: None,
@@ -749,7 +748,7 @@ mod tests {
     #[test]
     fn a_lower_minimum_counts_when_the_metadata_has_it() {
         let with = |epoch, own, registered| Leadership {
-            registered_min: Some(registered),
+            registered_min: registered,
             ..leadership(epoch, &[1], own)
         };
         let mut leader = Leader::new(with(0, 1, 2), (10, 10), 0, Duration::ZERO);
@@ -789,8 +788,7 @@ mod tests {
 
     #[test]
     fn a_follower_that_has_lost_records_is_named_as_incomplete() {
-        let registered = Leadership { registered_min: Some(2), ..leadership(0, &[1, 2], 2) };
-        let mut leader = Leader::new(registered, (10, 10), 10, Duration::ZERO);
+        let mut leader = Leader::new(leadership(0, &[1, 2], 2), (10, 10), 10, Duration::ZERO);
         assert!(leader.accept_session(2, session(1)));
         leader.handle(acknowledged(2, 1, 5));
         let proposal = leader.propose(ALL_ALIVE).unwrap();

@@ -135,8 +135,7 @@ impl Replication {
         topology: &'a Topology,
     ) -> impl Iterator<Item = (TopicPartition, &'a PartitionRegistration)> + use<'a> {
         let own = self.node_id();
-        let partitions = topology.partitions().take_while(|_| topology.supports_reassignment());
-        partitions.filter(move |(_, partition)| {
+        topology.partitions().filter(move |(_, partition)| {
             partition.leader == own && partition.successor == NO_BROKER
         })
     }

@@ -27,7 +27,7 @@ const SAMPLE_INTERVALS: [usize; 2] = [16 << 10, 16 << 20];
 
 /// Whether the leaders of a topic pack its batches. `tenant` is empty for the operator's topics.
 pub fn is_enabled(config: &TopicConfig, tenant: &str, topology: &Topology) -> bool {
-    // A leader of level 8 would stop packing the others, and their limits on size would then delete.
+    // Until the first restore point after a migration, only what the former level has packed.
     let is_plain = tenant.is_empty() && !config.cleanup_compact && config.retention_bytes.is_none();
     let needed = if is_plain { level::PACKED_BATCHES } else { level::PACKING_OF_ALL_TOPICS };
     // An upgrade must not change a bill.

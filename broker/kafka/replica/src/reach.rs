@@ -107,7 +107,6 @@ impl Replication {
         if [NO_BROKER, broker, self.node_id()].contains(&controller) {
             return None;
         }
-        // A controller of version 0.8 answers for itself. It reaches this broker, so nothing is handed over.
         let forwarded = ReachRequest { forward_to: broker, ..asked };
         Some(self.reached_by(controller, &forwarded).await?.reached)
     }

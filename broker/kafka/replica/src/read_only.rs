@@ -24,7 +24,7 @@ impl Partition {
             reassignment: None,
             successor: None,
             min_insync: 1,
-            registered_min: None,
+            registered_min: 1,
             is_unclean: false,
             lag_max: Duration::ZERO,
             slow: None,

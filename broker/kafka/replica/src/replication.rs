@@ -11,7 +11,7 @@ use futures::stream::FuturesUnordered;
 use parking_lot::{Mutex, MutexGuard};
 use strandline_carrier::Carriers;
 use strandline_metadata::records::{DisputeLeader, HandOver};
-use strandline_metadata::{Metadata, PartitionRegistration, ProposeError, level};
+use strandline_metadata::{Metadata, PartitionRegistration, ProposeError};
 use strandline_metrics::ZoneTraffic;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -266,9 +266,7 @@ impl Replication {
 
     /// Why records for a follower are compressed, if they are.
     pub(super) fn compression_for(&self, follower: i32) -> Option<Saving> {
-        if !level::allows(self.metadata.topology().level, level::COMPRESSED_REPLICATION) {
-            None
-        } else if self.is_in_other_zone(follower) {
+        if self.is_in_other_zone(follower) {
             self.compresses_between_zones.then_some(Saving::Traffic)
         } else {
             self.compresses_within_zone.then_some(Saving::Cpu)

@@ -140,7 +140,7 @@ mod tests {
             reassignment: None,
             successor: None,
             min_insync: 1,
-            registered_min: None,
+            registered_min: 1,
             is_unclean: false,
             lag_max: LAG_MAX,
             slow: None,

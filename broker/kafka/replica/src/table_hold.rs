@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use strandline_metadata::{Metadata, level};
+use strandline_metadata::Metadata;
 
 use crate::Partition;
 
@@ -64,8 +64,7 @@ pub(crate) fn tombstone_limit(metadata: &Metadata, partition: &Partition) -> i64
 pub(crate) fn compaction_limit(metadata: &Metadata, partition: &Partition) -> Option<i64> {
     let (tp, topology) = (partition.topic_partition(), metadata.topology());
     let topic = topology.topic(&tp.topic_id)?;
-    let waits = partition.topic().config().table.delays_compaction(topic.table_has_decoded())
-        && level::allows(topology.level, level::EXACT_TABLE_REBUILDS);
+    let waits = partition.topic().config().table.delays_compaction(topic.table_has_decoded());
     let table_end = waits.then(|| upsert_end(metadata, partition))??;
     Some(table_end.max(topic.table_forgotten_end(tp.partition)))
 }

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use strandline_metadata::{TenantState, Topology, level};
+use strandline_metadata::{TenantState, Topology};
 
 use super::audit::{AdminEvent, Audit};
 use super::authorizer::{Authorizer, Caller, Operation, Resource, ResourceType};
@@ -22,9 +22,6 @@ pub enum InspectionError {
     /// There is no such tenant.
     #[error("there is no tenant `{0}`; list tenants with `strandline tenant list`")]
     Unknown(String),
-    /// An older broker would take the user for one of the tenant's.
-    #[error("tenants can be inspected only after `strandline cluster upgrade --finalize`")]
-    Level,
 }
 
 /// The identity with which `caller` inspects `tenant`. Writes the audit line for the request
@@ -52,9 +49,6 @@ pub fn inspect(
     if !Tenant::is_valid(tenant) || !exists || topology.tenant_state(tenant) == TenantState::Deleted
     {
         return Err(InspectionError::Unknown(tenant.to_owned()));
-    }
-    if topology.level < level::TENANT_INSPECTION {
-        return Err(InspectionError::Level);
     }
     audit.inspected(caller, tenant, asked);
     Ok((Tenant::new(tenant), caller.principal.inspecting()))

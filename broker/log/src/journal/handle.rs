@@ -228,12 +228,6 @@ impl Journal {
         self.core.store.tail.set_limit(bytes);
     }
 
-    /// Accepts batches of at most `bytes` from producers and links from now on. Followers still
-    /// accept whatever their leader has.
-    pub fn limit_batches(&self, bytes: usize) {
-        self.core.store.leader_batch_bytes_max.store(bytes, Ordering::Relaxed);
-    }
-
     /// Bytes of the last groups in memory.
     #[must_use]
     pub fn tail_cache_bytes(&self) -> usize {

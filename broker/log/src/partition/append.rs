@@ -1,7 +1,5 @@
 //! Appending: check, assign offsets, queue. Nothing here waits.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 use parking_lot::MutexGuard;
 
@@ -87,7 +85,7 @@ impl PartitionLog {
         let header = BatchHeader::parse_whole(&batch)
             .filter(|header| header.total_len() == batch.len())
             .ok_or(AppendError::InvalidBatch)?;
-        let limit = self.core.store.leader_batch_bytes_max.load(Ordering::Relaxed);
+        let limit = self.core.store.options.batch_bytes_max;
         if origin != AppendOrigin::Replica && batch.len() > limit {
             return Err(AppendError::TooLarge(batch.len()));
         }

@@ -13,7 +13,7 @@ mod tail;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -45,8 +45,6 @@ pub(crate) struct Store {
     /// The wall clock minus the monotonic one, when the journal was opened.
     steady_offset_ms: i64,
     pub(crate) options: JournalOptions,
-    /// The largest batch that a leader accepts now.
-    pub(crate) leader_batch_bytes_max: AtomicUsize,
     pub(crate) journal_id: JournalId,
     pub(crate) block: u64,
     /// Direct I/O works here; cleared when the file system refuses it.
@@ -84,7 +82,6 @@ impl Store {
         (file_size, block): (u64, u64),
     ) -> Self {
         Self {
-            leader_batch_bytes_max: AtomicUsize::new(options.batch_bytes_max),
             journal_id,
             block,
             direct: AtomicBool::new(options.direct_io),

@@ -63,6 +63,7 @@ impl Joined {
         discovery: Option<Discovery>,
         authorizer: Option<Arc<dyn Authorizer>>,
         audit: Audit,
+        migrates: bool,
     ) -> Result<Arc<Self>, StartError> {
         let Process { settings, metrics, supervisor, .. } = &**process;
         let join = watch::Sender::new(settings.get(&CLUSTER_JOIN));
@@ -72,9 +73,9 @@ impl Joined {
             let reconciler = DiscoveryReconciler::new(store, Arc::clone(settings), stages)?;
             reconciler.start(join, process.readiness.clone(), supervisor);
         }
-        let cluster = cluster::options(process, incarnation, others)?;
+        let cluster = cluster::options(process, incarnation, others, migrates)?;
         let link = cluster.as_ref().map(|cluster| Arc::clone(&cluster.link));
-        let (metadata, journal, recovery) = open(process, incarnation, cluster).await?;
+        let (metadata, journal, recovery) = open(process, incarnation, cluster, migrates).await?;
         for tls in process.tls.all() {
             let following = tls.follow_registrations(metadata.clone());
             supervisor.spawn("registered_certificates", Phase::Background, following);
@@ -185,6 +186,7 @@ async fn open(
     process: &Process,
     incarnation: Uuid,
     cluster: Option<ClusterOptions>,
+    migrates: bool,
 ) -> Result<(Metadata, Arc<Journal>, RecoveryReport), StartError> {
     let (settings, dir) = (&process.settings, process.settings.data_dir());
     let cluster_id = settings.get(&CLUSTER_ID).map(|id| id.parse()).transpose();
@@ -193,6 +195,7 @@ async fn open(
     let metadata_options = MetadataOptions {
         cluster_id: cluster_id.map_err(|_| StartError::ClusterId)?,
         initial_level: cluster::initial_level(settings),
+        migrates,
         // Log, snapshot and the space for the next one fit into the reserve.
         snapshot_log_bytes: (reserve / 4).min(SNAPSHOT_LOG_BYTES_MAX),
         reset_time: settings.get(&TIME_RESET),

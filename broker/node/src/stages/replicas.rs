@@ -210,7 +210,7 @@ async fn start_replication(
         metrics.add_source(Box::new(Arc::clone(carriers)));
     }
     joined.health.add(ReplicationStoreHealth::start(
-        Arc::clone(settings),
+        settings,
         metadata.clone(),
         Arc::clone(&partitions),
         carriers.clone(),

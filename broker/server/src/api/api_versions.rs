@@ -21,11 +21,8 @@ const FEATURES: [(&str, i16, i16); 6] = [
     ("group.version", 0, GROUP_VERSION),
     ("share.version", 0, SHARE_VERSION),
     ("streams.version", 0, STREAMS_VERSION),
-    (ELIGIBLE_LEADERS, 0, 1),
+    ("eligible.leader.replicas.version", 0, 1),
 ];
-
-/// KIP-966, which is in use from metadata level 5.
-const ELIGIBLE_LEADERS: &str = "eligible.leader.replicas.version";
 
 /// Level of `metadata.version` in Kafka 4.2 (4.2-IV1), the newest that is documented for all
 /// clients we test.
@@ -111,13 +108,7 @@ fn is_meant(request: &ApiVersionsRequest, cluster_id: &str, node_id: i32) -> boo
 
 /// The levels of all features that are in use.
 pub(super) fn finalized_levels(topology: &Topology) -> impl Iterator<Item = (StrBytes, i16)> {
-    let own = FEATURES
-        .iter()
-        .filter(|(name, ..)| {
-            *name != ELIGIBLE_LEADERS
-                || topology.level >= strandline_metadata::level::ELIGIBLE_LEADERS
-        })
-        .map(|(name, _, max)| (StrBytes::from_static(name), *max));
+    let own = FEATURES.iter().map(|(name, _, max)| (StrBytes::from_static(name), *max));
     let is_own = |name: &str| FEATURES.iter().any(|(known, ..)| *known == name);
     let others = topology.features.iter().filter(move |(name, _)| !is_own(name));
     own.chain(others.map(|(name, level)| (name.clone(), *level)))

@@ -241,9 +241,6 @@ impl Target<'_> {
             admit_protected(self.settings, name, &before, &mut after)?;
             rules::check_topic(self.settings, Some(&before), &after)
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
-            super::config_levels::check(self.topology, &before, &after)?;
-        } else if kind == ResourceType::Group {
-            super::config_levels::check_group(self.topology, &before, &after)?;
         }
         super::leader_zones::check(self.topology, &before, &after)?;
         Ok((before, after))
@@ -290,9 +287,6 @@ impl Target<'_> {
     fn stored_before_hold(&self, name: &str) -> Result<Stored, ApiError> {
         let invalid = |text: &str| Err(ApiError::new(ErrorCode::InvalidRequest, text.to_owned()));
         match name.parse() {
-            _ if !level::allows(self.topology.level, level::HELD_BROKERS) => {
-                invalid("A broker can be held only after `strandline cluster upgrade --finalize`.")
-            }
             Ok(id) if self.topology.retired(id).is_some() => {
                 invalid("This broker was removed, and its id must not be used again.")
             }

@@ -179,7 +179,6 @@ fn plan(
             .check_replication_factor(partitions.first().map_or(0, |first| first.replicas.len()))?;
         partitions
     };
-    super::config_levels::check(topology, &BTreeMap::new(), &configs)?;
     super::leader_zones::check(topology, &BTreeMap::new(), &configs)?;
     *budget = budget.checked_sub(partitions.len()).ok_or_else(too_many)?;
     let is_default = topic.assignments.is_empty() && topic.replication_factor == -1;
@@ -276,7 +275,7 @@ pub(super) fn place(
     seed: &[u8],
 ) -> Result<Vec<PartitionAssignment>, ApiError> {
     let default = settings.get(&DEFAULT_LEADER_ZONES);
-    let zones = LeaderZones::new(topology, configs, &default);
+    let zones = LeaderZones::new(configs, &default);
     let placed = place_in_zones(topology, &zones, first, count, factor, seed);
     placed.map_err(|_| {
         let text = format!(

@@ -61,11 +61,10 @@ pub async fn handle(
         Some(topics) => names(topics),
         None => every_partition(&topology, &context.tenant),
     };
-    let unclean = election_type == UNCLEAN;
     let deadline = tokio::time::Instant::now() + timeout(timeout_ms);
-    let mut results = match unclean && topology.supports_recovery() {
+    let mut results = match election_type == UNCLEAN {
         true => recover(broker, context, names, deadline).await,
-        false => elect_all(broker, context, names, unclean, deadline).await,
+        false => elect_all(broker, context, names, deadline).await,
     };
     if is_for_all {
         // As in Kafka: partitions with the wanted leader are left out.
@@ -78,19 +77,18 @@ async fn elect_all(
     broker: &Broker,
     context: &RequestContext,
     names: Vec<Name>,
-    unclean: bool,
     deadline: tokio::time::Instant,
 ) -> Vec<(Name, Elected)> {
     let elections = names.into_iter().map(|name| async move {
-        let elected = elect(broker, &context.tenant, &name, unclean);
+        let elected = elect(broker, &context.tenant, &name);
         let elected = tokio::time::timeout_at(deadline, elected).await;
         (name, elected.unwrap_or_else(|_| Err(ApiError::plain(ErrorCode::RequestTimedOut))))
     });
     let asked: Vec<_> = stream::iter(elections).buffered(CONCURRENT_ELECTIONS).collect().await;
     for (name, _) in asked.iter().filter(|(_, elected)| elected.is_ok()) {
-        audit(broker, context, name, unclean);
+        audit(broker, context, name, false);
     }
-    wait_for_leaders(broker, asked, unclean, deadline).await
+    wait_for_leaders(broker, asked, deadline).await
 }
 
 async fn recover(
@@ -149,16 +147,11 @@ fn every_partition(topology: &Topology, tenant: &Tenant) -> Vec<Name> {
     names
 }
 
-/// Asks for an election. Returns the partition, whose leader may have to hand over first.
-async fn elect(
-    broker: &Broker,
-    tenant: &Tenant,
-    name: &Name,
-    unclean: bool,
-) -> Result<TopicPartition, ApiError> {
+/// Asks for the preferred leader. Returns the partition, whose leader may have to hand over first.
+async fn elect(broker: &Broker, tenant: &Tenant, name: &Name) -> Result<TopicPartition, ApiError> {
     let (tp @ TopicPartition { topic_id, partition }, _) =
         find(&broker.metadata.topology(), tenant, name)?;
-    proposed(broker.metadata.propose(ElectLeader { topic_id, partition, unclean }).await)?;
+    proposed(broker.metadata.propose(ElectLeader { topic_id, partition, unclean: false }).await)?;
     Ok(tp)
 }
 
@@ -180,7 +173,6 @@ fn find(
 async fn wait_for_leaders(
     broker: &Broker,
     asked: Vec<(Name, Result<TopicPartition, ApiError>)>,
-    unclean: bool,
     deadline: tokio::time::Instant,
 ) -> Vec<(Name, Elected)> {
     let mut results = Vec::with_capacity(asked.len());
@@ -194,7 +186,7 @@ async fn wait_for_leaders(
     loop {
         let topology = broker.metadata.topology();
         waiting.retain(|(name, tp)| {
-            let outcome = outcome(&topology, tp, unclean);
+            let outcome = outcome(&topology, tp);
             let is_over = outcome.is_some();
             let elected = outcome.map(|outcome| outcome.map(|()| None).map_err(ApiError::plain));
             results.extend(elected.map(|elected| (name.clone(), elected)));
@@ -211,18 +203,14 @@ async fn wait_for_leaders(
 }
 
 /// What became of an election, `None` while the leader still has to hand over.
-fn outcome(
-    topology: &Topology,
-    tp: &TopicPartition,
-    unclean: bool,
-) -> Option<Result<(), ErrorCode>> {
+fn outcome(topology: &Topology, tp: &TopicPartition) -> Option<Result<(), ErrorCode>> {
     let Some(partition) = topology.partition(&tp.topic_id, tp.partition) else {
         return Some(Err(ErrorCode::UnknownTopicOrPartition));
     };
     if partition.successor != NO_BROKER {
         return None;
     }
-    if unclean || partition.leader == partition.replicas[0] {
+    if partition.leader == partition.replicas[0] {
         return Some(Ok(()));
     }
     Some(Err(ErrorCode::PreferredLeaderNotAvailable))

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use strandline_metadata::records::AllocateProducerIds;
-use strandline_metadata::{ProposeError, Reply, level};
+use strandline_metadata::{ProposeError, Reply};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use strandline_security::{Operation, Resource, ResourceType};
@@ -31,11 +31,10 @@ pub struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// A block below `lowest` is from before an upgrade was finalized, and is not used up.
-    fn take(&self, lowest: i64) -> Option<i64> {
+    fn take(&self) -> Option<i64> {
         let mut block = self.block.lock();
         let (next, end) = *block;
-        (lowest..end).contains(&next).then(|| {
+        (next < end).then(|| {
             block.0 += 1;
             next
         })
@@ -46,13 +45,12 @@ impl ProducerIds {
     /// # Errors
     /// If no block can be allocated.
     pub async fn next(&self, broker: &Broker) -> Result<i64, ProposeError> {
-        let lowest = level::lowest_producer_id(broker.metadata.topology().level);
         loop {
-            if let Some(id) = self.take(lowest) {
+            if let Some(id) = self.take() {
                 return Ok(id);
             }
             let _one_at_a_time = self.refill.lock().await;
-            if let Some(id) = self.take(lowest) {
+            if let Some(id) = self.take() {
                 return Ok(id);
             }
             let allocate = AllocateProducerIds {

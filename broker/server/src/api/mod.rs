@@ -29,7 +29,6 @@ pub mod api_versions;
 pub mod authorization;
 mod broker;
 mod config_alteration;
-mod config_levels;
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
 mod context;

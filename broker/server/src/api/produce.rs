@@ -519,9 +519,7 @@ fn is_transactional(records: &Records) -> bool {
 /// The message of an error from the log.
 fn error_message(code: ErrorCode) -> &'static str {
     match code {
-        ErrorCode::MessageTooLarge => {
-            "a batch can never be larger than 128 MiB, or 32 MiB until an upgrade to level 4 is finalized"
-        }
+        ErrorCode::MessageTooLarge => "a batch can never be larger than 128 MiB",
         ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable => {
             "the partition is not part of an ongoing transaction"
         }

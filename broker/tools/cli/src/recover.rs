@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 use strandline_backup::{Restore, SUPERSEDED};
 use strandline_metadata::QuorumRecovery;
-use strandline_node::cluster::node_at;
+use strandline_node::cluster::{must_migrate, node_at};
 use strandline_protocol::clock::{Clock, SystemClock};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::NODE_ID;
@@ -52,6 +52,7 @@ async fn recover(
 ) -> Result<ExitCode> {
     let settings = settings(configured)?;
     let dir = settings.data_dir().join("metadata");
+    let migrates = must_migrate(&settings)?;
     let opened = QuorumRecovery::open(&dir, Arc::new(SystemClock::default())).await;
     let recovery = opened.context(
         "cannot open the metadata; stop this broker first, and pass its configuration file with \
@@ -104,7 +105,7 @@ async fn recover(
     if let Some(code) = early_exit(consent, format)? {
         return Ok(code);
     }
-    recovery.exclude(own, &lost).await?;
+    recovery.exclude(own, &lost, migrates).await?;
     note_next_steps(&lost);
     let report =
         json!({ "broker": own, "lost": lost, "last_entry": last, "two_histories": has_split });

@@ -31,8 +31,8 @@ impl Roster<'_> {
     pub(crate) fn check_shrink(&self, count: u32) -> Result<(), String> {
         if let Some(broker) = self.brokers.iter().find(|broker| broker.slot.is_none()) {
             return Err(format!(
-                "the pod of broker {} is not known; finalize the upgrade first: strandline cluster \
-                 upgrade --finalize",
+                "the pod of broker {} is not known, because it has no cluster.slot; start or remove \
+                 that broker first",
                 broker.id
             ));
         }
@@ -114,6 +114,6 @@ mod tests {
         assert!(roster("vvv").check_shrink(1).is_err());
         let mut unknown = roster("vvvll");
         unknown.brokers[4].slot = None;
-        assert!(unknown.check_shrink(3).unwrap_err().contains("finalize"));
+        assert!(unknown.check_shrink(3).unwrap_err().contains("cluster.slot"));
     }
 }

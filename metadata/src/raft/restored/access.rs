@@ -35,17 +35,14 @@ impl RestoredMetadata {
         returning_tenants.union(&left_out_tenants).for_each(|name| kept.delete_tenant(name));
         let topology = &mut self.image.topology;
         (topology.credentials, topology.acls) = (kept.topology.credentials, kept.topology.acls);
-        if former.stores_tenants() {
-            bring_back(topology, &former, &returning_tenants);
-            let is_settled =
-                |name| returning_tenants.contains(name) || left_out_tenants.contains(name);
-            for tenant in newest.tenants().filter(|tenant| !is_settled(&tenant.name)) {
-                self.take_tenant(&former, newest, tenant);
-            }
-            for name in &returning_tenants {
-                let entry = TenantEntry { state: TenantState::Suspended, ..entry(&former, name) };
-                self.image.set_tenant(entry);
-            }
+        bring_back(topology, &former, &returning_tenants);
+        let is_settled = |name| returning_tenants.contains(name) || left_out_tenants.contains(name);
+        for tenant in newest.tenants().filter(|tenant| !is_settled(&tenant.name)) {
+            self.take_tenant(&former, newest, tenant);
+        }
+        for name in &returning_tenants {
+            let entry = TenantEntry { state: TenantState::Suspended, ..entry(&former, name) };
+            self.image.set_tenant(entry);
         }
         let topology = &mut self.image.topology;
         let certificates = Arc::make_mut(&mut topology.certificates);
@@ -123,15 +120,12 @@ fn returning_tenants(former: &Topology, newest: &Topology) -> BTreeSet<String> {
     names.into_iter().filter(returns).map(str::to_owned).collect()
 }
 
-/// A name is not free until the erasure of its former tenant is complete, and the lowest levels
-/// cannot store a suspension.
+/// A name is not free until the erasure of its former tenant is complete.
 fn left_out_tenants(former: &Topology, newest: &Topology) -> BTreeSet<String> {
     let erasing = former.erasures().filter(|it| it.topic.is_none() && it.completed_ms.is_none());
     let erasing: BTreeSet<&str> = erasing.map(|erasure| erasure.tenant.as_str()).collect();
-    let is_left_out = |tenant: &&Arc<TenantEntry>| match tenant.state {
-        TenantState::Deleted => false,
-        TenantState::Suspended if !former.stores_tenants() => true,
-        _ => erasing.contains(tenant.name.as_str()),
+    let is_left_out = |tenant: &&Arc<TenantEntry>| {
+        tenant.state != TenantState::Deleted && erasing.contains(tenant.name.as_str())
     };
     newest.tenants().filter(is_left_out).map(|tenant| tenant.name.clone()).collect()
 }

@@ -18,12 +18,12 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_log::RaftLogRecord;
 use raft_log::chunked_wal::Config;
 use raft_log::codeq::Decode;
+use raft_log::{RaftLogAction, RaftLogRecord};
 
 use super::acknowledged_end::AcknowledgedEnd;
-use super::types::WalTypes;
+use super::types::{WalLogId, WalPayload, WalTypes};
 
 /// raft-log's record type of an entry.
 const TYPE_APPEND: u8 = 1;
@@ -117,6 +117,20 @@ pub(crate) fn chunk_files(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     }
     chunks.sort();
     Ok(chunks)
+}
+
+/// Up to `count` entries with which the log in `dir` began, or none if they are purged.
+pub(crate) fn first_entries(dir: &Path, count: usize) -> io::Result<Vec<(WalLogId, WalPayload)>> {
+    let Some((0, path)) = chunk_files(dir)?.into_iter().next() else {
+        return Ok(Vec::new());
+    };
+    let mut file = io::BufReader::new(File::open(path)?);
+    let records = std::iter::from_fn(|| RaftLogRecord::<WalTypes>::decode(&mut file).ok());
+    let entries = records.filter_map(|record| match record {
+        RaftLogRecord::Action(RaftLogAction::Append(id, payload)) => Some((id, payload)),
+        _ => None,
+    });
+    Ok(entries.take(count).collect())
 }
 
 /// Length of the longest prefix that consists of whole records.

@@ -44,7 +44,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("crowded zone", advice::crowded_zone),
     ("leaders in their zones", leader_zones::run),
     ("leaders follow traffic", traffic::created),
-    ("an upgraded cluster opts in", traffic::upgraded),
+    ("a cluster opts in", traffic::turned_off),
     ("reads in the own zone are no leader's traffic", traffic::nearby_reads),
     ("traffic between zones", advice::zone_traffic),
     ("replication is compressed", advice::compressed_replication),

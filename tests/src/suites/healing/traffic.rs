@@ -22,10 +22,9 @@ const SETTINGS: [(&str, &str); 3] = [
     ("balancer.traffic.min", "4096"),
 ];
 
-/// A cluster from before level 8 has to opt in, even after its upgrade is finalized.
-pub(super) fn upgraded(dir: &Path) -> Result<()> {
-    let mut site = start(dir, &[("metadata.initial.level", "7")])?;
-    site.api()?.command("cluster upgrade --finalize")?.output()?;
+/// It is off in a cluster that was created below level 8, too.
+pub(super) fn turned_off(dir: &Path) -> Result<()> {
+    let mut site = start(dir, &[("balancer.traffic.enable", "false")])?;
     while_writing(&site, opt_in)?;
     site.cluster.stop()
 }

@@ -13,7 +13,6 @@ use serde_json::Value;
 use strandline_harness::clients::Client;
 use strandline_harness::minio::Minio;
 use strandline_harness::process::Process;
-use strandline_harness::wait::wait_until;
 use strandline_harness::wire::Wire;
 
 use self::control_plane::{ControlPlane, IPV4};
@@ -150,10 +149,9 @@ fn one_at_a_time(release: &Release<'_>, change: impl FnOnce() -> Result<()>) -> 
     release.brokers(3).map(drop)
 }
 
-/// The slots are registered without a restart.
 fn finalize(release: &Release<'_>) -> Result<()> {
     release.strandline("cluster upgrade --finalize").output()?;
-    wait_until("all brokers have slots", TIMEOUT, || Ok(release.brokers(3)?.len() == 3))
+    release.brokers(3).map(drop)
 }
 
 fn helm_test(release: &Release<'_>) -> Result<()> {

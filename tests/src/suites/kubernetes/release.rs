@@ -50,7 +50,7 @@ impl<'a> Release<'a> {
             "config": {
                 "journal.prealloc": "32MiB",
                 "memory": "256MiB",
-                "metadata.initial.level": 3,
+                "metadata.initial.level": 9,
                 "metadata.reserve": "32MiB",
                 "tier.create.bucket": true,
                 "tier.seal.max.age": "10s",

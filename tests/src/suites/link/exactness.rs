@@ -16,12 +16,12 @@ use super::groups::{Groups, NOTE};
 use super::logs::{self, twin};
 use super::{Checks, TIMEOUT};
 
-/// Returns the outcome of each check, for a cluster whose metadata is at `level`.
-pub(super) fn check(dir: &Path, level: i32) -> Result<Checks> {
-    let options = |name| BrokerOptions::new(dir.join(format!("{name}-{level}"))).allow_warnings();
+/// Returns the outcome of each check.
+pub(super) fn check(dir: &Path) -> Result<Checks> {
+    let options = |name| BrokerOptions::new(dir.join(name)).allow_warnings();
     // The records are of 2023, so only this default of the source keeps them.
     let source = options("exact-source").set("log.retention.ms", -1).start()?;
-    let target = options("exact-target").set("metadata.initial.level", level).start()?;
+    let target = options("exact-target").start()?;
     let both = Both { admin: Admin(target.admin().to_owned()), source, target };
     let checks = [
         ("clients cannot set link.name", both.guard_link_name()),
@@ -30,7 +30,7 @@ pub(super) fn check(dir: &Path, level: i32) -> Result<Checks> {
         ("a group may be ahead of the copy", both.promote_with_a_group_ahead()),
         ("skipped records are reported", both.skip_records()),
     ];
-    Ok(checks.map(|(name, outcome)| (format!("{name} at level {level}"), outcome)).into())
+    Ok(checks.map(|(name, outcome)| (name.to_owned(), outcome)).into())
 }
 
 struct Both {

@@ -37,9 +37,6 @@ pub(crate) const SUITE: Suite = Suite {
     run,
 };
 
-/// The first metadata level with the states of linked topics. Links also work one level below.
-const LEVEL: i32 = 4;
-
 /// The names of checks, and their outcomes.
 type Checks = Vec<(String, Result<()>)>;
 
@@ -92,8 +89,7 @@ fn run(run: &mut Run) -> Result<()> {
 }
 
 fn from_strandline(dir: &Path, is_full: bool) -> Result<Checks> {
-    let mut checks = exactness::check(dir, LEVEL)?;
-    checks.extend(exactness::check(dir, LEVEL - 1)?);
+    let mut checks = exactness::check(dir)?;
     let mut cluster = Cluster::start(&dir.join("standby"), &WITH_RULES)?;
     checks.extend(bad_days::check(dir, is_full, &mut cluster)?);
     let failed_back = failback::there_and_back(dir, is_full, &cluster);

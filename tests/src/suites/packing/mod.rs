@@ -1,6 +1,5 @@
 //! `packing`: leaders pack uncompressed batches, and consumers get exactly what was produced.
 
-mod levels;
 mod sizes;
 mod tenants;
 
@@ -14,7 +13,6 @@ use serde_json::{Value, json};
 use strandline_harness::batch::{TIMESTAMP, batch, content_hash, json_batch};
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::http::metric_sum;
-use strandline_harness::tools;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::{Body, Wire, api, batches};
 use strandline_protocol::ErrorCode;
@@ -26,7 +24,7 @@ use crate::suites::admin::Api;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "packing",
-    about: "packed batches: levels, configs, limits on size, links, tenants, the store and compaction",
+    about: "packed batches: configs, limits on size, links, tenants, the store and compaction",
     when: When::Always,
     class: Class::Waiting,
     budget_seconds: 150,
@@ -55,26 +53,20 @@ fn run(run: &mut Run) -> Result<()> {
         run,
         &[
             ("cluster", cluster),
-            ("levels", levels::check),
             ("retention", sizes::retention),
             ("objects", sizes::objects),
             ("memory", sizes::memory),
             ("tenants", tenants::new_cluster),
-            ("upgraded-tenants", tenants::upgraded_cluster),
         ],
     )
 }
 
 fn cluster(run: &mut Run) -> Result<()> {
-    let settings = [("metadata.initial.level", "8"), ("log.cleaner.backoff.ms", "200")];
+    let settings = [("log.cleaner.backoff.ms", "200")];
     let cluster = Cluster::start(&run.dir().join("cluster"), &settings)?;
     let api = Api::new(cluster.admin_address(NODES[0])?);
     let mut site = Site { cluster, api };
-    run.check("level 8 packs only plain topics", former_level(&site));
-    if tools::mixed_program()?.is_some() {
-        return site.cluster.stop();
-    }
-    run.check("level 9 packs all topics", level(&site));
+    run.check("all kinds of topics are packed", all_kinds(&site));
     run.check("configs turn it off and on", configs(&site));
     run.check("a producer cannot send a packed batch", forgery(&site));
     run.check("each batch of a request gets its own result", mixed_request(&site));
@@ -154,23 +146,16 @@ fn keyed_batch(round: usize) -> Result<Bytes> {
     Ok(builder.build()?)
 }
 
-/// The topics that only level 9 packs.
-const FURTHER: [(&str, (&str, &str)); 2] =
-    [("limited", ("retention.bytes", "1000000000")), ("compacted", ("cleanup.policy", "compact"))];
-
-fn former_level(site: &Site) -> Result<()> {
-    site.create("level", &[])?;
-    site.wait_until_packs("level", true)?;
-    for (topic, config) in FURTHER {
+fn all_kinds(site: &Site) -> Result<()> {
+    for (topic, config) in [
+        ("plain", ("cleanup.policy", "delete")),
+        ("limited", ("retention.bytes", "1000000000")),
+        ("compacted", ("cleanup.policy", "compact")),
+    ] {
         site.create(topic, &[config])?;
-        ensure!(!site.packs(topic, &keyed_batch(0)?)?, "{topic} is packed at level 8");
+        site.wait_until_packs(topic, true)?;
     }
     Ok(())
-}
-
-fn level(site: &Site) -> Result<()> {
-    site.api.expect(200, "POST /v1/cluster/level", &Value::Null)?;
-    FURTHER.iter().try_for_each(|(topic, _)| site.wait_until_packs(topic, true))
 }
 
 fn configs(site: &Site) -> Result<()> {

@@ -1,7 +1,7 @@
 //! The topics of tenants: storage counts stored bytes, traffic original ones, and no upgrade changes that.
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 use strandline_harness::batch::json_batch;
 use strandline_harness::broker::BrokerOptions;
 use strandline_harness::http::metric_sum;
@@ -18,13 +18,10 @@ const ADMIN: &str = "acme/admin";
 /// They have 1.8 MB.
 const BATCHES: u64 = 100;
 
-fn start(run: &Run, name: &str, level: &str) -> Result<Site> {
-    let settings = [
-        ("metadata.initial.level", level),
-        ("tenant.usage.interval", "200"),
-        ("tenant.link.allowed.addresses", "127.0.0.1"),
-    ];
-    let site = Site::start(&run.dir().join(name), 1, Store::Directory, &settings)?;
+fn start(run: &Run) -> Result<Site> {
+    let settings =
+        [("tenant.usage.interval", "200"), ("tenant.link.allowed.addresses", "127.0.0.1")];
+    let site = Site::start(&run.dir().join("tenants"), 1, Store::Directory, &settings)?;
     site.create_tenant("acme", Some("medium"))?;
     let topic = json!({ "name": "events", "partitions": 1, "configs": { "retention.ms": "-1" } });
     site.api(ADMIN).expect(201, "POST /v1/topics", &topic)?;
@@ -35,15 +32,8 @@ fn packed(site: &Site) -> Result<f64> {
     Ok(metric_sum(&site.api(OPERATOR).send("GET /metrics", "")?.body, PACKED, &[]))
 }
 
-/// Writes a batch, and returns whether it was packed.
-fn packs(site: &Site, seed: u64) -> Result<bool> {
-    let before = packed(site)?;
-    eventually(|| site.kafka(ADMIN)?.produce("events", 0, json_batch(EVENTS, seed)))?;
-    Ok(packed(site)? > before)
-}
-
 pub(super) fn new_cluster(run: &mut Run) -> Result<()> {
-    let site = start(run, "new", "9")?;
+    let site = start(run)?;
     site.admin(OPERATOR, "tenant alter acme --limit stored.bytes=1MiB")?.output()?;
     let (session, mut sent) = (site.kafka(ADMIN)?, 0);
     for seed in 0..BATCHES {
@@ -96,23 +86,4 @@ fn import(run: &Run, site: &Site) -> Result<()> {
     import.arg("--admin-config").arg(site.properties(ADMIN)?).output()?;
     ensure!(packed(site)? > before, "the link of a tenant does not pack");
     source.stop()
-}
-
-pub(super) fn upgraded_cluster(run: &mut Run) -> Result<()> {
-    let mut site = start(run, "upgraded", "8")?;
-    ensure!(!packs(&site, 0)?, "a tenant's batch is packed at level 8");
-    let level = site.api(OPERATOR).expect(200, "POST /v1/cluster/level", &Value::Null)?;
-    ensure!(
-        level["current"] == level["supported"] && level["awaits_restore_point"] == false,
-        "{level}"
-    );
-    ensure!(!packs(&site, 1)?, "the upgrade has changed a bill");
-    site.found(1, &["cluster", "restore", "--yes"])?;
-    ensure!(!packs(&site, 2)?, "a restore has changed a bill");
-    site.client(OPERATOR, "cluster config --set tenant.packing.enable=true")?.output()?;
-    let mut seeds = 3..;
-    eventually(|| {
-        ensure!(packs(&site, seeds.next().unwrap_or(0))?, "the operator cannot opt in");
-        Ok(())
-    })
 }

@@ -38,7 +38,6 @@ const CHECKS: &[(&str, Check)] = &[
     ("different settings", brokers::different_settings),
     ("objects", objects::check),
     ("refused settings", refusals::settings),
-    ("former level", refusals::former_level),
 ];
 
 /// Checks that run side by side. They mostly wait.

@@ -3,11 +3,10 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
-use strandline_harness::carriers::{PATH, Route, URL};
+use strandline_harness::carriers::URL;
 use strandline_harness::cluster::NODES;
 
-use super::site::{PREFIX, Site, TIMEOUT, TOPIC};
+use super::site::{PREFIX, Site, TIMEOUT};
 
 pub(super) fn settings(dir: &Path) -> Result<()> {
     let tier = dir.join("tier").display().to_string();
@@ -26,25 +25,5 @@ pub(super) fn settings(dir: &Path) -> Result<()> {
         site.cluster.set(node, name, right)?;
     }
     site.cluster.start_again(node)?;
-    site.cluster.stop()
-}
-
-/// Topics cannot ask for the path below level 7, and the brokers' default begins to apply with it.
-pub(super) fn former_level(dir: &Path) -> Result<()> {
-    let settings = [("metadata.initial.level", "6"), ("default.replication.path", "store")];
-    let mut site = Site::start_direct(dir, &settings)?;
-    let api = site.api(NODES[0])?;
-    let alter = format!("PATCH /v1/topics/{TOPIC}/configs");
-    let change = json!({ "configs": { PATH: "store" } });
-    let topic = json!({ "name": "new", "configs": { PATH: "store" } });
-    api.expect(400, &alter, &change)?;
-    api.expect(400, "POST /v1/topics", &topic)?;
-    site.undisturbed(|site, load| {
-        ensure!(Route::Any.bytes(&site.cluster.metrics()?) == 0.0, "level 6 uses the bucket");
-        api.expect(200, "POST /v1/cluster/level", &Value::Null)?;
-        site.wait_for_only(Route::Store, load)
-    })?;
-    api.expect(204, &alter, &change)?;
-    api.expect(201, "POST /v1/topics", &topic)?;
     site.cluster.stop()
 }

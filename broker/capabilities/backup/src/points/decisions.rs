@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use strandline_metadata::records::TransactionRecord;
-use strandline_metadata::{COORDINATOR_SHARDS, RestoredMetadata, Tables, level};
+use strandline_metadata::{COORDINATOR_SHARDS, RestoredMetadata, Tables};
 use strandline_protocol::TopicPartition;
 use strandline_tiering::RestoreEnd;
 
@@ -22,9 +22,7 @@ pub(crate) struct Decisions {
 impl Decisions {
     pub(crate) fn new(snapshot: &RestoredMetadata) -> Self {
         let tables = snapshot.tables();
-        let is_recorded = snapshot.topology().level >= level::MARKED_PRODUCERS;
-        let shards =
-            (0..i32::try_from(COORDINATOR_SHARDS).unwrap_or(i32::MAX)).filter(|_| is_recorded);
+        let shards = 0..i32::try_from(COORDINATOR_SHARDS).unwrap_or(i32::MAX);
         let mut pending = Vec::new();
         for record in shards.flat_map(|shard| tables.transactions_of_shard(shard, is_decided)) {
             for topic in &record.topics {

@@ -13,7 +13,7 @@ use futures::FutureExt as _;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_metadata::controller::skip_schema_ids;
 use strandline_metadata::records::{Erase, RaiseLeaderEpoch, SetConfigs, SetTierStore};
-use strandline_metadata::{EPOCHS_PER_LIFE, Metadata, Topology, level};
+use strandline_metadata::{EPOCHS_PER_LIFE, Metadata, Topology};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::{Partition, Partitions};
@@ -306,22 +306,19 @@ impl LineageCheck {
         let number = catalog.next_life(life_of(&topology));
         // Objects of the two histories are told apart by their epochs (I10).
         let leader_epoch = number.saturating_mul(EPOCHS_PER_LIFE);
-        let topics = topology.topics().filter(|_| topology.supports_backup());
-        let raised = topics.map(|topic| RaiseLeaderEpoch { topic_id: topic.id, leader_epoch });
+        let raised =
+            topology.topics().map(|topic| RaiseLeaderEpoch { topic_id: topic.id, leader_epoch });
         futures::future::try_join_all(raised.map(|raise| self.metadata.propose(raise))).await?;
         let (store_id, now) = (random_id(), self.clock.unix_millis());
-        if topology.level >= level::SCHEMA_REGISTRY {
-            let newest =
-                Point::first_readable(&former, catalog.candidates(None, now), &mut Vec::new())
-                    .await?;
-            let own = self.metadata.tables().registries();
-            let (newest, life) = newest.map_or_else(
-                || (Arc::clone(&own), life_of(&topology)),
-                |point| (point.metadata.tables().registries(), point.metadata.life()),
-            );
-            for change in skip_schema_ids(&own, &newest, number - life) {
-                self.metadata.propose(change).await?;
-            }
+        let newest =
+            Point::first_readable(&former, catalog.candidates(None, now), &mut Vec::new()).await?;
+        let own = self.metadata.tables().registries();
+        let (newest, life) = newest.map_or_else(
+            || (Arc::clone(&own), life_of(&topology)),
+            |point| (point.metadata.tables().registries(), point.metadata.life()),
+        );
+        for change in skip_schema_ids(&own, &newest, number - life) {
+            self.metadata.propose(change).await?;
         }
         let store = Arc::clone(former.store());
         let backup = strandline_tiering::BackupStore::new(store, topology.cluster_id, store_id);

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use strandline_metadata::{Metadata, RestoredMetadata, level};
+use strandline_metadata::{Metadata, RestoredMetadata};
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_tiering::{
     Keys, NamedSegment, RestoreEnd, SegmentEntry, TailRange, Tier, TierError, inspect,
@@ -84,7 +84,7 @@ impl Namer<'_> {
                 objects.incomplete.insert(tp, reason.to_owned());
             }
             if !problem.is_empty() {
-                end.is_uncertain = self.snapshot.topology().level >= level::UNCERTAIN_ENDS;
+                end.is_uncertain = true;
                 objects.incomplete.insert(tp, problem.to_string());
             }
             objects.ends.push(end);

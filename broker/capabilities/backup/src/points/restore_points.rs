@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use strandline_admin_api::types::CopyOutcome;
 use strandline_health::HealthMonitor;
 use strandline_metadata::records::SetConfigs;
-use strandline_metadata::{ClockProblem, Registries, RestoredMetadata, level};
+use strandline_metadata::{ClockProblem, Registries, RestoredMetadata};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::Charge;
@@ -342,11 +342,10 @@ impl RestorePoints {
         let not_tiered = ends.iter().filter(|end| !end.is_tiered);
         let not_tiered: BTreeSet<_> =
             not_tiered.map(|end| topic_name(topology, &end.topic_id)).collect();
-        // A broker of level 3 deletes a tail once segments cover it, even if a point names it.
-        let names_objects = topology.level >= level::NAMED_OBJECTS;
-        let tails = tails.into_iter().filter(|_| names_objects).map(Into::into).collect();
+        let tails = tails.into_iter().map(Into::into).collect();
         let is_kept = undo_owner.is_some();
-        let point = RestorePoint { snapshot: bytes.into(), ends, names_objects, tails, is_kept };
+        let point =
+            RestorePoint { snapshot: bytes.into(), ends, names_objects: true, tails, is_kept };
         self.service.tier.confirm().await?;
         let (index, created_ms) =
             (i64::try_from(snapshot.index()).unwrap_or(i64::MAX), self.now_ms());

@@ -99,9 +99,7 @@ impl StoreService {
                 backoff.wait().await;
             }
         };
-        if self.metadata.topology().supports_backup()
-            && tokio::time::timeout(timeout, upload.boxed()).await.is_err()
-        {
+        if tokio::time::timeout(timeout, upload.boxed()).await.is_err() {
             tracing::info!(
                 "the newest records of the deleted topics could not be uploaded to the object \
                  store: an undelete will not recover them"

@@ -51,7 +51,7 @@ pub(super) struct Recovered {
 pub(super) fn due(topology: &Topology, broker_id: i32) -> BTreeMap<Policy, Vec<TopicPartition>> {
     let (mut due, is_live) =
         (BTreeMap::<_, Vec<_>>::new(), |id: &&i32| topology.is_live(**id, None));
-    for topic in topology.topics().filter(|_| topology.supports_recovery()) {
+    for topic in topology.topics() {
         for (partition, it) in (0..).zip(&topic.partitions) {
             if it.leader != NO_BROKER || it.replicas.iter().find(is_live) != Some(&broker_id) {
                 continue;

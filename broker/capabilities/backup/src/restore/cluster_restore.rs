@@ -15,7 +15,7 @@ use futures::FutureExt as _;
 use object_store::ObjectStore;
 use strandline_admin_api::types::{CopyOutcome, GapKind};
 use strandline_log::JournalOptions;
-use strandline_metadata::{EPOCHS_PER_LIFE, RestoredBy, SimulatedLog, level};
+use strandline_metadata::{EPOCHS_PER_LIFE, RestoredBy, SimulatedLog};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_resources::random_id;
@@ -332,8 +332,7 @@ impl Restore {
             metadata.inherit_protection(&newest.metadata);
         }
         backup.put_life(life, (object.store_id, object.metadata_index), now).await?;
-        let index =
-            (metadata.topology().level >= level::CLUSTER_LIVES).then_some(object.metadata_index);
+        let index = object.metadata_index;
         carry_over(logs, &backup, index).await?;
         paused_tails::carry_over(logs, metadata.topology(), &backup, life, index).await?;
         for journal in logs.superseded.iter().chain([&logs.journal]) {

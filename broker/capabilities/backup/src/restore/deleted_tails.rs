@@ -17,7 +17,7 @@ use crate::tails::tail_packer::OBJECT_BYTES;
 pub(crate) async fn carry_over(
     logs: &LogRestore,
     restored: &BackupStore,
-    metadata_index: Option<i64>,
+    metadata_index: i64,
 ) -> Result<(), RestoreError> {
     let mut object = TailObject::default();
     let notes = logs.tables.deleted_topics();

@@ -19,7 +19,7 @@ pub(crate) async fn carry_over(
     topology: &Topology,
     restored: &BackupStore,
     life: i32,
-    metadata_index: Option<i64>,
+    metadata_index: i64,
 ) -> Result<(), RestoreError> {
     let leader_epoch = life.saturating_mul(EPOCHS_PER_LIFE);
     let paused = partitions(topology).filter(|tp| is_paused(topology, &tp.topic_id));

@@ -181,10 +181,8 @@ impl Target {
     /// The topic that takes the place of a topic of `point`, when its tenant is restored.
     pub(crate) fn of_restored(point: &Point, topic: &Topic, present: &Topology) -> Self {
         let mut target = Self::of_clone(point, topic, &topic.name, true);
-        if level::allows(present.level, level::TABLE_RESTORES) {
-            target.predecessors =
-                point.metadata.topology().predecessors(&topic.id).chain([topic.id]).collect();
-        }
+        target.predecessors =
+            point.metadata.topology().predecessors(&topic.id).chain([topic.id]).collect();
         if let Some(present) = present.topic_by_name(&topic.tenant, &topic.name) {
             protection::inherit(&mut target.configs, &present.configs);
         }

@@ -154,15 +154,6 @@ impl TierMove {
                 "{url} is in the store of replication.store.url: the tier needs another bucket"
             )));
         }
-        let needs_level_4 = matches!(&location, StoreLocation::Bucket(bucket) if !bucket.is_s3());
-        let topology = self.metadata.topology();
-        if !topology.supports_backup()
-            || needs_level_4 && topology.level < strandline_metadata::level::NON_S3_STORES
-        {
-            let text = "not all brokers support this move of the object store: run `strandline cluster upgrade \
-                 --finalize` first";
-            return Err(TierMoveError::Invalid(text.to_owned()));
-        }
         let in_progress = in_progress(&state);
         if !in_progress.is_empty() && in_progress != url {
             return Err(TierMoveError::Invalid(format!(

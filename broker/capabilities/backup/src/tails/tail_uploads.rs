@@ -224,10 +224,7 @@ impl TailUploads {
         let topology = self.metadata.topology();
         let location = topology.tier_location();
         let is_moving = !location.target.is_empty() || !location.leaving.is_empty();
-        if topology.level < level::CLUSTER_LIVES
-            || is_moving
-            || topology.tier_store_id == Uuid::ZERO
-        {
+        if is_moving || topology.tier_store_id == Uuid::ZERO {
             return Ok(());
         }
         let inherited = |partition: &Arc<Partition>| {
@@ -369,7 +366,6 @@ impl TailUploads {
         self.tier.confirm().await?;
         let (backup, now) = (self.tier.backup(), self.clock.unix_millis());
         let index = i64::try_from(self.metadata.applied_index()).unwrap_or(i64::MAX);
-        let index = (self.metadata.topology().level >= level::CLUSTER_LIVES).then_some(index);
         let ranges = object.ranges().cloned().collect();
         backup.put_tail(object, index, now).await?;
         Ok((backup.store_id(), ranges))

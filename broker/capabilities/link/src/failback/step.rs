@@ -5,8 +5,8 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde::Deserialize;
 use strandline_admin_api::types::FailBack;
+use strandline_metadata::Topic;
 use strandline_metadata::records::DeleteTopic;
-use strandline_metadata::{Topic, level};
 use strandline_protocol::Uuid;
 use strandline_settings::TableRebuild;
 use strandline_settings::broker_settings::DELETE_TOPIC_ENABLE;
@@ -109,7 +109,6 @@ async fn recreate(inner: &Arc<Inner>, definition: &Definition, topic: &Topic) ->
     }
     let rebuild = inner.options.settings.topic(&topic.configs).table.rebuild;
     if rebuild != TableRebuild::Lossy
-        && level::allows(metadata.topology().level, level::EXACT_TABLE_REBUILDS)
         && let Some(cause) = topic.table_rebuild_risk(metadata.tables(), true)
     {
         bail!(

@@ -150,7 +150,7 @@ impl Session {
         let is_overridden = topic.pair.linked.topic.configs.contains_key(PACKING_ENABLE.name);
         let topology = self.inner.options.metadata.topology();
         let packing = if topology.stored_level() < level::PACKING_OF_ALL_TOPICS {
-            ", or finalize the upgrade of this cluster"
+            ", or create a restore point of this cluster, which begins the packing"
         } else if !topic.config.packs && is_overridden {
             ", or set packing.enable=true in the source"
         } else if !topic.config.packs {

@@ -201,7 +201,7 @@ impl Session {
             let is_full = is_full || linked.has_note(LinkNoteKind::Compacted);
             logs.extend(self.shared_logs(pair, is_compacted, is_full));
             if !linked.is_open() {
-                report.differences.extend(config_differences(self, linked, catalog, &defaults));
+                report.differences.extend(config_differences(linked, catalog, &defaults));
             }
         }
         report.topics += pairs.len();
@@ -263,7 +263,6 @@ fn add_records(report: &mut Report, log: &SharedLog<'_>, outcome: Result<Compare
 }
 
 fn config_differences(
-    session: &Session,
     linked: &Linked,
     catalog: &Catalog,
     defaults: &Defaults<'_>,
@@ -277,8 +276,7 @@ fn config_differences(
     let differs = |(name, there): (&String, &String)| {
         let here = defaults.value(&linked.topic.configs, name);
         (here != there).then(|| {
-            let cause = if session.can_store(name) { "" } else { "; finalize the upgrade here" };
-            difference(format!("{name} is `{here}`, and `{there}` in the source{cause}")).of(name)
+            difference(format!("{name} is `{here}`, and `{there}` in the source")).of(name)
         })
     };
     source.followed.iter().filter_map(differs).collect()

@@ -95,9 +95,6 @@ pub struct Assignment {
     pub rebuilds_exactly: bool,
     /// By partition, the offsets below which compaction has not waited for the table.
     pub forgotten_ends: Vec<i64>,
-    /// Whether a mirror may keep the values that an event leaves out. Older writers would not know
-    /// that a rebuild loses them.
-    pub keeps_unchanged: bool,
     /// Whether each commit leaves copies of its metadata files for restores, because an external
     /// catalog deletes its own.
     pub copies_states: bool,

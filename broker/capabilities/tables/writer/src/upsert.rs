@@ -41,7 +41,6 @@ pub(crate) struct Upserts<'a> {
     /// For noticing that the values of keys do not.
     seen_keys: SeenKeys,
     history: KeyHistory,
-    keeps_unchanged: bool,
     /// The events that an earlier attempt has found no former values for.
     lacking: HashSet<(i32, i64)>,
 }
@@ -81,7 +80,6 @@ impl<'a> Upserts<'a> {
             repeated_keys: None,
             seen_keys: checkpoint.seen_keys.clone(),
             history: checkpoint.key_history.clone(),
-            keeps_unchanged: session.assignment.keeps_unchanged,
             lacking: session.repetition.lacking.clone(),
         })
     }
@@ -150,9 +148,7 @@ impl<'a> Upserts<'a> {
                 && differences.is_current(key, version.place())
         };
         Ok(!self.is_news(key, event, current)
-            || (self.keeps_unchanged
-                && current.is_some_and(is_fit)
-                && !self.lacking.contains(&event.place())))
+            || (current.is_some_and(is_fit) && !self.lacking.contains(&event.place())))
     }
 
     /// Known only with an index.

@@ -10,7 +10,7 @@ lists! {
 
 objects! {
     /// Registers a client certificate for an existing user of a tenant. It then logs in only as that
-    /// user, whatever its subject says. It needs level 7.
+    /// user, whatever its subject says.
     struct RegisterCertificate {
         /// The user, as `TENANT/NAME`.
         user: String,

@@ -45,8 +45,6 @@ choices! {
 
     /// Why replicas cannot leave a broker.
     enum Obstacle {
-        /// The upgrade is not finalized.
-        Upgrade = "upgrade",
         /// There are fewer other brokers than replicas.
         Brokers = "brokers",
         /// The disks of all other brokers are nearly full.
@@ -323,14 +321,11 @@ impl fmt::Display for Departure {
         }
         let state = if self.is_removed { "was removed" } else { "is being drained" };
         write!(f, "{state}, replicas left: {replicas}")?;
-        if leaderless > 0 && self.obstacle != Some(Obstacle::Upgrade) {
+        if leaderless > 0 {
             write!(f, "; {leaderless} of them have no leader to copy from: start their brokers")?;
         }
         match self.obstacle {
             None => Ok(()),
-            Some(Obstacle::Upgrade) => {
-                f.write_str("; finalize the upgrade first: strandline cluster upgrade --finalize")
-            }
             Some(Obstacle::Brokers) => {
                 write!(f, "; {needed} replicas need {needed} other brokers: add brokers")
             }

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use strandline_metadata::NO_BROKER;
 use strandline_metadata::records::SetConfigs;
-use strandline_metadata::{NO_BROKER, level};
 use strandline_settings::own_settings::BALANCER_SLOW_DISK_ENABLE;
 use tokio::time::timeout;
 
@@ -65,15 +65,11 @@ impl Replication {
             let is_suspect = DiskJudge::needs_peers(own) || self.slow_disk().is_some();
             // The Raft log is on the same disk, so a lost controller can mean that it hangs.
             let is_suspect = is_suspect || self.metadata().controller_id() == NO_BROKER;
-            if is_suspect && self.has_level() {
+            if is_suspect {
                 // Without writes, neither a slow or hung disk nor its recovery would show.
                 journal.probe();
             }
             if std::mem::replace(&mut judged, count) == count {
-                // Below level 9, an idle disk cannot be probed. It delays nobody, so its verdict expires.
-                if self.slow_disk().is_some() && !self.has_level() {
-                    self.disk_judge().observe(Duration::ZERO, None, self.now());
-                }
                 continue;
             }
             let peers = match DiskJudge::needs_peers(own) {
@@ -82,10 +78,6 @@ impl Replication {
             };
             self.disk_judge().observe(own, peers, self.now());
         }
-    }
-
-    fn has_level(&self) -> bool {
-        level::allows(self.metadata().topology().level, level::SLOW_DISKS)
     }
 
     fn is_set_aside(&self) -> bool {

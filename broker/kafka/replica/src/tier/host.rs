@@ -186,12 +186,7 @@ impl BrokerTier {
             return begins_in_store(&self.metadata, partition).then_some(keeps);
         }
         // Also when nothing is referred to any more: what was is in the trash for a while.
-        if state().manifest_version == 0 {
-            return None;
-        }
-        // Until an upgrade is finalized, brokers may be there that could not do their part: the objects stay.
-        let can_leave = self.metadata.topology().supports_leaving_tier();
-        Some(if can_leave { TierMode::Leave } else { keeps })
+        (state().manifest_version != 0).then_some(TierMode::Leave)
     }
 
     /// What the followers have said; a log without others is as complete as its leader's.

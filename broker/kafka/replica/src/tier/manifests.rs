@@ -72,11 +72,11 @@ impl ManifestLog for MetadataManifests {
     }
 
     fn allows_packed_objects(&self) -> bool {
-        self.metadata.topology().supports_packed_objects()
+        level::allows(self.metadata.topology().stored_level(), level::PACKED_OBJECTS)
     }
 
     fn log_start_for_footer(&self, tp: TopicPartition) -> Option<i64> {
-        (self.metadata.topology().level >= level::FOOTER_LOG_START)
+        (self.metadata.topology().stored_level() >= level::FOOTER_LOG_START)
             .then(|| self.metadata.tables().partition_state(&tp).log_start_offset)
     }
 

@@ -94,7 +94,6 @@ impl Visitor {
         let user = inspected.map_err(|error| match error {
             InspectionError::Forbidden => Code::Forbidden.because(error),
             InspectionError::Unknown(_) => Code::NotFound.because(error),
-            InspectionError::Level => Code::Conflict.because(error),
         })?;
         Ok(Self { user, standing: Standing::User, ..self })
     }

@@ -73,8 +73,6 @@ fn departure(topology: &Topology, loads: &BTreeMap<i32, BrokerLoad>, broker: i32
     let has_room = |id: &i32| loads.get(id).is_none_or(|load| load.disk().has_room(0));
     let obstacle = if left.is_empty() {
         None
-    } else if !topology.supports_reassignment() {
-        Some(Obstacle::Upgrade)
     } else if brokers_needed > takers.len() {
         Some(Obstacle::Brokers)
     } else {

@@ -8,7 +8,6 @@ use futures::future::join_all;
 use strandline_admin_api::types::{GetTenantPins, PinnedCertificate, TenantPins};
 use strandline_admin_api::{Code, Result};
 use strandline_auth::ClientCertificate;
-use strandline_metadata::level;
 
 use crate::http::session::Session;
 
@@ -44,8 +43,7 @@ pub(super) async fn find(cx: &Session, tenant: &str) -> Result<TenantPins> {
     let topology = cx.metadata()?.topology();
     let brokers = &topology.brokers;
     let ask = |id: i32| async move {
-        // An older broker does not know the request.
-        brokers.get(&id).filter(|it| !it.is_fenced && it.levels.1 >= level::TENANT_PINS)?;
+        brokers.get(&id).filter(|it| !it.is_fenced)?;
         let request = GetTenantPins { tenant: tenant.to_owned(), broker: Some(id) };
         tokio::time::timeout(ANSWER_TIMEOUT, cx.on(id).call(request)).await.ok()?.ok()
     };

@@ -33,7 +33,7 @@ impl Settings {
     pub(crate) fn draw() -> Self {
         let (nodes, voters) = pick(&[(3, 3), (3, 3), (3, 3), (4, 3), (5, 3), (5, 5), (5, 5)]);
         // An upgraded cluster stays at the former level until it is finalized.
-        let level = if one_in(3) { level::MAX - 1 } else { level::MAX };
+        let level = if one_in(3) { level::RUNNABLE_MIN } else { level::MAX };
         let defaults = Self { level, ..Self::new(nodes, voters) };
         if one_in(4) {
             return defaults;

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use strandline_metadata::records::{CreateTopic, PartitionAssignment};
-use strandline_metadata::{Metadata, Registration, level};
+use strandline_metadata::{Metadata, Registration};
 use strandline_protocol::Uuid;
 use strandline_seeds::{first_seed, seed_count};
 use strandline_transport::NodeId;
@@ -42,8 +42,7 @@ struct Group {
 impl Group {
     fn found() -> Self {
         let snapshot_log_bytes = pick(&[8 << 10, 8 << 10, 64 << 20]);
-        let level = pick(&[level::UNIQUE_TERMS - 1, level::MAX]);
-        let settings = Settings { level, snapshot_log_bytes, ..Settings::new(3, 3) };
+        let settings = Settings { snapshot_log_bytes, ..Settings::new(3, 3) };
         let cluster = found(settings);
         let disks = cluster.machines.into_iter().map(|(node, it)| (node, it.disk)).collect();
         let (running, exits) = (BTreeMap::new(), BTreeMap::new());
@@ -140,12 +139,6 @@ impl Group {
     /// purged when it has some hundred entries.
     fn continue_history(&mut self, nodes: &[NodeId]) -> Uuid {
         let topic_id = self.write(nodes, pick(&[5, 5, 40, 700]));
-        if self.settings.level < level::UNIQUE_TERMS {
-            // Its snapshots are compared by the progress of the nodes, which is noted twice a second.
-            // After a restart, a node knows that this entry is committed only if another has followed.
-            self.run_for(Duration::from_secs(1));
-            self.write(nodes, 2);
-        }
         for _ in 0..pick(&[0, 0, 0, 1, 3]) {
             self.kill_all();
             self.start_all(nodes);

@@ -76,7 +76,7 @@ impl Environment for Simulated {
         Box::pin(async { Ok(vec![BoundListener::without_socket(listener)]) })
     }
 
-    fn link(&self, _: &Settings, incarnation: Uuid) -> Result<Arc<dyn Link>, StartError> {
+    fn link(&self, _: &Settings, incarnation: Uuid, _: i32) -> Result<Arc<dyn Link>, StartError> {
         Ok(self.network.link(incarnation))
     }
 

@@ -20,16 +20,15 @@ mod whole_nodes;
 use std::time::Duration;
 
 use strandline_admin_api::types::{DrainBroker, UndoDrain};
-use strandline_metadata::level;
 use strandline_seeds::{first_seed, seed_count};
 
 use self::plan::Plan;
 use self::progress::{SETTLED_TIMEOUT, write_timeout};
-use self::recent_copies::{RECENT_COPY, RECENT_COPY_CUT_OFF, RECENT_COPY_UNFINALIZED};
+use self::recent_copies::{RECENT_COPY, RECENT_COPY_CUT_OFF};
 use self::scenarios::{
-    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, IDLE_SLOW_DISK, INVARIANT, LATE_DRILL, NO_NEW_LINKS,
-    OUTGROWN_MOVE, RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER,
-    VOTER_CHANGE, WRONG_CLOCKS,
+    CUT_FOLLOWERS, CUT_LEADER, IDLE_HUNG_DISK, INVARIANT, LATE_DRILL, NO_NEW_LINKS, OUTGROWN_MOVE,
+    RESTORED_MOVE, SECOND_STOP, SHUT_OUT, SLOW_DISK, SLOW_LINK, STALE_LEADER, VOTER_CHANGE,
+    WRONG_CLOCKS,
 };
 use self::truth::NOTICE_TIMEOUT;
 use self::whole_nodes::WholeNodes;
@@ -52,12 +51,10 @@ pub(crate) const HISTORIES: &[History] = &[
     CUT_FOLLOWERS,
     CUT_LEADER,
     SLOW_DISK,
-    IDLE_SLOW_DISK,
     OUTGROWN_MOVE,
     STALE_LEADER,
     RECENT_COPY,
     RECENT_COPY_CUT_OFF,
-    RECENT_COPY_UNFINALIZED,
     SLOW_LINK,
     IDLE_HUNG_DISK,
     SECOND_STOP,
@@ -78,7 +75,6 @@ const HEALING_TIMEOUT: Duration = Duration::from_secs(90);
 fn found(settings: Settings, plan: Plan) -> Cluster {
     tracing::info!("{plan:?}");
     let mut cluster = Cluster::found(settings, |simulator| WholeNodes::new(simulator, plan));
-    cluster.product.clients.ordered_group.take_if(|_| settings.level < level::KEY_ORDER);
     cluster.expect("all brokers serve", HEALING_TIMEOUT, Cluster::is_healthy);
     cluster.start_clients();
     cluster.await_writes();
@@ -186,7 +182,7 @@ fn random_seeds_find_every_sabotage() {
     for sabotage in ["isr", "coordinator", "tier", "restore", "key-order"] {
         RANDOM.check_finds(sabotage, 300);
     }
-    RECENT_COPY_UNFINALIZED.check_finds("restart", 10);
+    RECENT_COPY.check_finds("restart", 10);
     crate::metadata_group::RANDOM.check_finds("vote-filter", 2_000);
 }
 

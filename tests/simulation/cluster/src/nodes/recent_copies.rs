@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use strandline_metadata::level;
 use strandline_transport::NodeId;
 
 use super::progress::registration;
@@ -18,15 +17,12 @@ use crate::simulator::random::millis;
 use crate::simulator::seeds::History;
 use crate::simulator::trace::{fail, has_failed};
 
-pub(super) const RECENT_COPY: History =
-    History { name: "recent-copy", run: || recent_copy(level::MAX) };
-pub(super) const RECENT_COPY_UNFINALIZED: History =
-    History { name: "recent-copy-unfinalized", run: || recent_copy(level::UNIQUE_TERMS - 1) };
+pub(super) const RECENT_COPY: History = History { name: "recent-copy", run: recent_copy };
 pub(super) const RECENT_COPY_CUT_OFF: History =
     History { name: "recent-copy-cut-off", run: recent_copy_cut_off };
 
-fn recent_copy(level: i32) {
-    let mut cluster = found(Settings { level, ..Settings::new(3, 3) }, steady_plan());
+fn recent_copy() {
+    let mut cluster = found(Settings::new(3, 3), steady_plan());
     for _ in 0..2 {
         let leader = leading_follower(&mut cluster);
         lose_last_write(&mut cluster, leader);
@@ -108,5 +104,4 @@ fn lose_last_write(cluster: &mut Cluster, node: NodeId) {
 #[test]
 fn a_broker_that_returns_at_once_with_a_recent_copy_of_its_disk_loses_nothing() {
     RECENT_COPY.check(1, 1);
-    RECENT_COPY_UNFINALIZED.check(1, 1);
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use strandline_admin_api::types::{CheckStop, DrainBroker, GetHealth, HealthFinding, ListMoves};
-use strandline_metadata::{Topology, level};
+use strandline_metadata::Topology;
 use strandline_transport::NodeId;
 
 use super::plan::Plan;
@@ -23,7 +23,6 @@ pub(super) const VOTER_CHANGE: History = History { name: "voter-change", run: vo
 pub(super) const CUT_FOLLOWERS: History = History { name: "cut-followers", run: cut_followers };
 pub(super) const CUT_LEADER: History = History { name: "cut-leader", run: cut_leader };
 pub(super) const SLOW_DISK: History = History { name: "slow-disk", run: slow_disk };
-pub(super) const IDLE_SLOW_DISK: History = History { name: "idle-slow-disk", run: idle_slow_disk };
 pub(super) const OUTGROWN_MOVE: History = History { name: "outgrown-move", run: outgrown_move };
 pub(super) const STALE_LEADER: History = History { name: "stale-leader", run: stale_leader };
 pub(super) const SLOW_LINK: History = History { name: "slow-link", run: slow_link };
@@ -420,31 +419,6 @@ fn slow_disk() {
 #[test]
 fn a_broker_with_a_slow_disk_is_set_aside_unless_it_is_needed() {
     SLOW_DISK.check(1, 1);
-}
-
-/// The store would make even an idle broker write now and then.
-fn idle_slow_disk() {
-    let mut plan = steady_plan();
-    plan.topics.truncate(1);
-    plan.topics[0].configs = vec![("remote.storage.enable", "false".to_owned())];
-    let level = level::SLOW_DISKS - 1;
-    let mut cluster = found(Settings { level, ..Settings::new(3, 3) }, plan);
-    let slow = cluster.controller().unwrap() % 3 + 1;
-    cluster.inject(Fault::SlowDisk(slow, Duration::from_millis(400)), UNTIL_HEALED);
-    cluster.await_finding(slow, "slow_disk", seconds(30));
-    cluster.inject(Fault::Idle, UNTIL_HEALED);
-    cluster.run_for(seconds(20));
-    cluster.faults().end_after(Duration::ZERO, |fault| fault != Fault::Idle);
-    cluster.poll("the warning ends", seconds(60), |cluster| {
-        let findings = cluster.ask(slow, GetHealth {})?.findings;
-        Some(!findings.iter().any(|finding| finding.subject.starts_with("slow_disk")))
-    });
-    cluster.finish();
-}
-
-#[test]
-fn the_warning_about_a_slow_disk_ends_without_writes_before_finalize() {
-    IDLE_SLOW_DISK.check(1, 1);
 }
 
 fn outgrown_move() {

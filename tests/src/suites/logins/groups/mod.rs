@@ -40,10 +40,6 @@ pub(crate) fn rights_of_groups(run: &mut Run) -> Result<()> {
     runtime()?.block_on(async {
         let provider = Provider::start(Kind::Okta, &new_key()?, "alice").await?;
         provider.realm().await.lifetime = HOUR;
-        run.check(
-            "groups are refused before an upgrade is finalized",
-            former_level(&dir, &provider).await,
-        );
         if tools::mixed_program()?.is_none() {
             run.check(
                 "a broker that ignores denials for groups says so",
@@ -85,14 +81,6 @@ fn options(dir: &Path, provider: &Provider) -> BrokerOptions {
 fn options_without_claim(dir: &Path, provider: &Provider) -> BrokerOptions {
     let settings = settings(provider).into_iter().filter(|(name, _)| *name != CLAIM);
     settings.fold(BrokerOptions::new(dir), |options, (name, value)| options.set(name, value))
-}
-
-async fn former_level(dir: &Path, provider: &Provider) -> Result<()> {
-    let mut broker =
-        options(&dir.join("former"), provider).set("metadata.initial.level", 6).start()?;
-    provider.realm().await.groups = json!(["staff"]);
-    Browser::new(broker.admin())?.sign_on(PAGE).await?.says(403, "--finalize")?;
-    broker.stop()
 }
 
 async fn without_claim(dir: &Path, provider: &Provider) -> Result<()> {

@@ -7,7 +7,6 @@ use rand::rngs::SmallRng;
 use rcgen::DnValue;
 use serde_json::{Value, json};
 
-use super::protect::has_level;
 use super::tenant::create_tenant;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::world::{Certificate, TENANT_ADMIN, World, past_now, persist, pick};
@@ -21,9 +20,6 @@ pub(super) const OPERATION: Operation = Operation {
 };
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    if !has_level(world, 7) {
-        return Ok(Done::NotApplicable);
-    }
     create_tenant(world, random)?;
     if let Some(index) =
         pick(random, 0..world.certificates.len()).filter(|_| random.random_bool(0.7))

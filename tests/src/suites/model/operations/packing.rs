@@ -7,7 +7,6 @@ use strandline_harness::http::{get_ok, metric_sum};
 use strandline_harness::wait::wait_until;
 
 use super::produce::write_some;
-use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::world::{TIMEOUT, World, configs, pick};
 
@@ -21,7 +20,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         !topic.is_linked && ["", "producer"].contains(&topic.config("compression.type"))
     });
     let name = pick(random, topics).map(|(name, _)| name.clone());
-    let Some(name) = name.filter(|_| has_level(world, 9)) else {
+    let Some(name) = name else {
         return Ok(Done::NotApplicable);
     };
     if random.random_bool(0.5) {

@@ -22,9 +22,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
         topic.config("cleanup.policy") == "delete"
             && topic.logs.iter().all(|log| log.first_open().is_none())
     };
-    let Some((name, topic)) =
-        world.pick_topic(random, is_idle).filter(|_| super::protect::has_level(world, 6))
-    else {
+    let Some((name, topic)) = world.pick_topic(random, is_idle) else {
         return Ok(Done::NotApplicable);
     };
     // It returns when the markers of all decided transactions are written.

@@ -25,7 +25,7 @@ const PROTECTION: &str = "deletion.protection";
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let deletes = |topic: &Topic| topic.config("cleanup.policy") == "delete";
-    let Some((name, _)) = world.pick_topic(random, deletes).filter(|_| has_level(world, 6)) else {
+    let Some((name, _)) = world.pick_topic(random, deletes) else {
         return Ok(Done::NotApplicable);
     };
     world.configure(&name, &configs(&[(PROTECTION, "true")]))?;
@@ -75,11 +75,8 @@ fn try_to_delete(world: &World, node: &Node, name: &str) -> Result<()> {
     ] {
         is_refused("a change of configs", &|| address.configure(name, &configs(change)))?;
     }
-    // Below level 7, an older broker may be among them, which accepts these.
-    if has_level(world, 7) {
-        for config in ["remote.log.copy.disable", "unclean.leader.election.enable"] {
-            is_refused(config, &|| address.configure(name, &configs(&[(config, "true")])))?;
-        }
+    for config in ["remote.log.copy.disable", "unclean.leader.election.enable"] {
+        is_refused(config, &|| address.configure(name, &configs(&[(config, "true")])))?;
     }
     let erasure = format!("POST /v1/topics/{}/erase", name.replace('/', "%2F"));
     persist(|| world.operator()?.expect(409, &erasure, &json!({})))?;

@@ -10,7 +10,6 @@ use strandline_harness::http::get_ok;
 use strandline_harness::wait::wait_until;
 
 use super::produce::write_some;
-use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
 use crate::shared::common::files;
 use crate::suites::model::reference::split;
@@ -31,7 +30,7 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
             split(name).0.is_empty() && !topic.is_linked && topic.replicas > 1
         });
     let name = pick(random, topics).map(|(name, _)| name.clone());
-    let Some(name) = name.filter(|_| has_level(world, 7)) else {
+    let Some(name) = name else {
         return Ok(Done::NotApplicable);
     };
     world.configure(&name, &configs(&[(PATH, "store")]))?;

@@ -8,7 +8,6 @@ use rand::rngs::SmallRng;
 
 use super::delete_records::{allows_deletion, delete_each};
 use super::produce::write_some;
-use super::protect::has_level;
 use super::restore::restore;
 use super::table::{has_table, row_ids};
 use super::{Done, Needs, Operation, Role};
@@ -26,7 +25,7 @@ pub(super) const OPERATION: Operation = Operation {
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let mut topics = world.reference().topics.clone();
     topics.retain(|_, it| has_table(it) && it.is_tiered() && !it.is_linked && allows_deletion(it));
-    if topics.is_empty() || !has_level(world, 7) {
+    if topics.is_empty() {
         return Ok(Done::NotApplicable);
     }
     let mut before = BTreeMap::new();

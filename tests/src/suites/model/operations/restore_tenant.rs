@@ -6,7 +6,6 @@ use rand::rngs::SmallRng;
 
 use super::clone::is_too_old;
 use super::produce::write_some;
-use super::protect::has_level;
 use super::restore::check_offsets_are_skipped;
 use super::table::{has_table, is_upsert, row_ids};
 use super::{Done, Needs, Operation, Role};
@@ -40,13 +39,6 @@ fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
     let Some((at, former)) = pick(random, points) else {
         return Ok(Done::NotApplicable);
     };
-    let has_tables = |state: &Reference| {
-        state.topics.iter().any(|(name, topic)| is_tenants(name) && has_table(topic))
-    };
-    // Below level 6 the restore of a table is refused.
-    if (has_tables(&former) || has_tables(world.reference())) && !has_level(world, 6) {
-        return Ok(Done::NotApplicable);
-    }
     let own = world.reference().topics.keys().filter(|name| is_tenants(name));
     if let Some(name) = pick(random, own.cloned()) {
         write_some(world, random, &name)?;

@@ -10,7 +10,6 @@ use strandline_harness::broker::{Broker, BrokerOptions};
 use strandline_protocol::compression::Codec;
 
 use super::delete_records::delete_each;
-use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::{Log, Mismatch, Record, Topic};
 use crate::suites::model::world::{Producer, Session, World, configs, now, persist, strandline};
@@ -32,7 +31,7 @@ const RECORDS_PER_BATCH: i64 = 40;
 const VALUE_BYTES: i64 = 1_600;
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    let Some(name) = world.pick_free_name(random, "").filter(|_| has_level(world, 9)) else {
+    let Some(name) = world.pick_free_name(random, "") else {
         return Ok(Done::NotApplicable);
     };
     let source_packs = random.random_bool(0.6);

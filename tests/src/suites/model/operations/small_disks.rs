@@ -6,7 +6,6 @@ use rand::rngs::SmallRng;
 
 use super::evict::EARLIEST_LOCAL;
 use super::produce::write_some;
-use super::protect::has_level;
 use super::{Done, Needs, Operation, Role};
 use crate::suites::model::reference::Topic;
 use crate::suites::model::world::{World, configs, persist, set};
@@ -20,10 +19,7 @@ pub(super) const OPERATION: Operation = Operation {
 };
 
 fn run(world: &mut World, random: &mut SmallRng) -> Result<Done> {
-    // The former release lacks the setting.
-    let Some((name, _)) =
-        world.pick_topic(random, Topic::is_tiered).filter(|_| has_level(world, 6))
-    else {
+    let Some((name, _)) = world.pick_topic(random, Topic::is_tiered) else {
         return Ok(Done::NotApplicable);
     };
     let kept =

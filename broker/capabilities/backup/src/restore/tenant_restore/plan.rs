@@ -9,7 +9,7 @@ use strandline_admin_api::types::{
 use strandline_metadata::controller::{
     AccessDifferences, OwnedAcl, restore_access, returning_denials,
 };
-use strandline_metadata::{Command, Limit, Tables, Topic, Topology, level, tenant_of_key};
+use strandline_metadata::{Command, Limit, Tables, Topic, Topology, tenant_of_key};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
@@ -86,7 +86,6 @@ impl Plan {
         obstacles: &mut Vec<String>,
     ) {
         let mut add = |topic: &Topic, reason: &str| obstacles.push(obstacle(topic, reason));
-        let lacks_level = !level::allows(present.topology.level, level::TABLE_RESTORES);
         for topic in &self.restored {
             let rival = present.topology.colliding_topic(&topic.tenant, &topic.name);
             if !is_tiered(point, topic) {
@@ -96,11 +95,6 @@ impl Plan {
                 );
             } else if let Some(rival) = rival.filter(|rival| kept.contains(rival)) {
                 add(topic, &format!("collides with the kept topic {}", label(rival)));
-            } else if lacks_level && topic.table.as_ref().is_some_and(|table| table.exists()) {
-                add(
-                    topic,
-                    "has a table, whose rows can be restored only after `strandline cluster upgrade --finalize`",
-                );
             }
         }
         let incomplete = present.incomplete.iter();
