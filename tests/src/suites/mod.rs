@@ -160,6 +160,7 @@ pub(crate) const SUITES: &[Suite] = &[
     eos::ZONES_SUITE,
     faults::SUITE,
     fixtures::SUITE,
+    fixtures::MIGRATION_SUITE,
     minio::SUITE,
     stores::SUITE,
     deploy::SUITE,
