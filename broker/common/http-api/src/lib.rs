@@ -6,7 +6,7 @@
 //! page. The requests and responses are in [`types`].
 //!
 //! A [`Client`] sends requests through a [`Transport`]: [`Http`] for the command line, and calls
-//! within a broker for the console and for the routes that predate `/v1`.
+//! within a broker for the console.
 
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 

@@ -1,9 +1,8 @@
 //! The admin port: health, metrics, the admin API, the schema registry and the console, over HTTP or HTTPS.
 //!
 //! ```text
-//! /v1 (v1) ────────────┐
-//! older routes (pages) ─┼─> Session: rights, handler, audit line ──> handlers ──> other brokers
-//! console ─────────────┘                                                          (peers)
+//! /v1 (v1) ─┬─> Session: rights, handler, audit line ──> handlers ──> other brokers (peers)
+//! console ──┘
 //! ```
 //!
 //! The entry point is [`HttpPorts`]. The guard finds out who sends a request. What that user
@@ -18,7 +17,6 @@ mod handlers;
 mod iceberg;
 mod kafka;
 mod listener;
-mod pages;
 mod peers;
 mod ports;
 mod probes;

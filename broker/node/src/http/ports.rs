@@ -21,7 +21,7 @@ use tokio::net::TcpListener;
 use super::connections::Connection;
 use super::guard::{Guard, Names};
 use super::listener::{AdminListener, Peer};
-use super::{console, iceberg, kafka, pages, probes, records, registry, v1};
+use super::{console, iceberg, kafka, probes, records, registry, v1};
 use crate::StartError;
 use crate::stages::Process;
 use crate::stages::reachable;
@@ -183,7 +183,7 @@ fn admin_routes(process: &Arc<Process>, guard: &Guard) -> Router {
         .with_state(Arc::clone(process));
     let mut guarded = plain
         .merge(v1::routes())
-        .merge(pages::routes(process.node_id))
+        .merge(for_tests())
         .merge(iceberg::routes())
         .route(KAFKA_PATH, post(kafka::forward));
     for rest in ["", "/", "/{*path}"] {
@@ -193,6 +193,20 @@ fn admin_routes(process: &Arc<Process>, guard: &Guard) -> Router {
     let checking =
         middleware::from_fn_with_state((guard.clone(), Arc::clone(process)), Guard::check);
     console::routes(process, guard).merge(token_route(guard)).merge(guarded.layer(checking))
+}
+
+/// Tests choose a task that panics. Only the profile `ci` has this.
+#[cfg(test_hooks)]
+fn for_tests() -> Router {
+    use axum::extract::Path;
+    let panic =
+        |Path(task): Path<String>| async move { strandline_protocol::panics::choose(&task) };
+    Router::new().route("/panic/{task}", post(panic))
+}
+
+#[cfg(not(test_hooks))]
+fn for_tests() -> Router {
+    Router::new()
 }
 
 /// What applications need, with the guard of the admin port: the schema registry and the catalog.

@@ -5,7 +5,7 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodFilter, any, on};
+use axum::routing::{MethodFilter, on};
 use axum::{Extension, Json, Router};
 use serde_json::Value;
 use strandline_admin_api::{Client, Code, Method, Problem, ROUTES, Result, Route};
@@ -38,7 +38,7 @@ pub(super) fn routes() -> Router {
     };
     router
         .method_not_allowed_fallback(unknown(Code::MethodNotAllowed))
-        .route("/v1/{*unknown}", any(unknown(Code::NotFound)))
+        .fallback(unknown(Code::NotFound))
 }
 
 fn read(
@@ -73,6 +73,6 @@ pub(super) fn failure(problem: &Problem) -> Response {
     (status(problem.status), kind, Json(problem)).into_response()
 }
 
-pub(super) fn status(number: u16) -> StatusCode {
+fn status(number: u16) -> StatusCode {
     StatusCode::from_u16(number).expect("statuses are constants of the API")
 }

@@ -171,6 +171,7 @@ fn anonymous_access(site: &mut Site) -> Result<()> {
     let api = site.anonymous();
     api.expect(201, "POST /v1/topics/secret/clone", &json!({ "name": "open" }))?;
     site.user("admin").get("/v1/topics")?;
+    api.expect(404, "GET /status", &Value::Null)?;
     api.expect(401, "PUT /v1/users/intruder", &json!({ "password": "other" }))?;
     api.with("Origin: https://shop.example").expect(403, "GET /v1/cluster", &Value::Null).map(drop)
 }

@@ -221,18 +221,6 @@ const PREFIX: &str = "link.prefix";
 const ACLS: &str = "link.acls";
 
 impl SetLink {
-    /// The link with these [`settings`](Self::settings).
-    pub fn of(name: String, mut settings: BTreeMap<String, String>) -> Self {
-        let [bootstrap, topics, prefix, acls] =
-            [BOOTSTRAP, TOPICS, PREFIX, ACLS].map(|key| settings.remove(key).unwrap_or_default());
-        let list = |text: String| text.split_terminator(',').map(str::to_owned).collect();
-        let groups = settings.remove(GROUPS).map(list);
-        let properties = settings.into_iter().map(|(key, value)| (key, Secret(value))).collect();
-        let topics = list(topics);
-        let acls = acls == "true";
-        Self { name, bootstrap, topics, groups, prefix, properties, tenant: None, acls }
-    }
-
     /// Its client properties and its own settings by name, as the metadata stores them.
     pub fn settings(&self) -> BTreeMap<String, String> {
         let own = [

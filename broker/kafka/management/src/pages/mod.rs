@@ -1,5 +1,5 @@
-//! Pages that the command line prints, and that the routes which predate `/v1` return. Each is made
-//! of requests to `/v1`, and is text through `Display` and JSON through `Serialize`.
+//! Pages that the command line prints. Each is made of requests to `/v1`, and is text through
+//! `Display` and JSON through `Serialize`.
 
 mod cluster;
 mod health;

@@ -9,14 +9,14 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use strandline_admin_api::types::ICEBERG_PATH;
-use strandline_admin_api::{Code, KAFKA_PATH, Problem, REGISTRY_PATH, Result, TENANT_HEADER};
+use strandline_admin_api::{Code, Problem, REGISTRY_PATH, Result, TENANT_HEADER};
 use strandline_security::{AdminEvent, Operation, Resource};
 use strandline_tenancy::Rate;
 
 use super::{Guard, Visitor};
 use crate::http::listener::Peer;
 use crate::http::session::Session;
-use crate::http::{iceberg, pages, registry, v1};
+use crate::http::{iceberg, registry, v1};
 use crate::stages::Process;
 
 /// Pages without a login.
@@ -61,10 +61,9 @@ impl Guard {
             return response;
         }
         let failure = match path {
-            _ if path.starts_with("/v1/") || path == KAFKA_PATH => v1::failure,
             _ if path.starts_with(REGISTRY_PATH) => registry::failure,
             _ if path.starts_with(ICEBERG_PATH) => iceberg::failure,
-            _ => pages::failure,
+            _ => v1::failure,
         };
         guard.pass(process, &peer, (request, next), failure).await
     }
