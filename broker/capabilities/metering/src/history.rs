@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use strandline_admin_api::types::{ListUsage, Usage, UsageGrouping};
@@ -12,14 +11,12 @@ use strandline_metadata::records::ReportUsage;
 use strandline_metadata::{Metadata, MeteredUsage, UsageFigures, UsageHour};
 use strandline_metrics::Measure;
 use strandline_protocol::codec::decode_versioned;
+use strandline_text::dates::{self, END_MS};
 use strandline_tiering::{Tier, TierError, UsageStore};
 
 use crate::{HOUR_MS, current_hour};
 
 const DEFAULT_HOURS: i64 = 24;
-
-/// The year 10000.
-const TIME_END_MS: i64 = 253_402_300_800_000;
 
 /// The hours that a request has in memory.
 const CONCURRENT_HOURS: usize = 4;
@@ -128,19 +125,18 @@ fn unreadable(error: TierError) -> Problem {
 }
 
 fn date(hour: i64) -> impl std::fmt::Display {
-    let ms = hour.saturating_mul(HOUR_MS).clamp(0, TIME_END_MS - 1);
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs()))
+    dates::date(hour.saturating_mul(HOUR_MS))
 }
 
 /// The first hour that begins at this time or later.
 fn hour_after(ms: i64) -> i64 {
-    (ms.clamp(0, TIME_END_MS) + HOUR_MS - 1) / HOUR_MS
+    (ms.clamp(0, END_MS) + HOUR_MS - 1) / HOUR_MS
 }
 
 /// The hours that a range of time touches.
 fn hours(from_ms: Option<i64>, to_ms: Option<i64>, now: i64) -> Result<Range<i64>> {
     let end = to_ms.map_or(now + 1, hour_after);
-    let start = from_ms.map_or(end - DEFAULT_HOURS, |ms| ms.clamp(0, TIME_END_MS) / HOUR_MS);
+    let start = from_ms.map_or(end - DEFAULT_HOURS, |ms| ms.clamp(0, END_MS) / HOUR_MS);
     if from_ms.is_some_and(|from| from >= to_ms.unwrap_or(end * HOUR_MS)) {
         return Err(Code::Invalid.because("invalid range: its start must be before its end"));
     }
@@ -232,7 +228,7 @@ mod tests {
         assert_eq!(of(Some(5 * HOUR_MS), Some(7 * HOUR_MS)), Some(5..7));
         assert_eq!(of(Some(7 * HOUR_MS), Some(8 * HOUR_MS + 1)), Some(7..9));
         assert_eq!(of(None, None), Some(77..101));
-        assert_eq!(of(Some(i64::MIN), Some(i64::MAX)), Some(0..TIME_END_MS / HOUR_MS));
+        assert_eq!(of(Some(i64::MIN), Some(i64::MAX)), Some(0..END_MS / HOUR_MS));
         assert_eq!(of(Some(2), Some(1)), None);
     }
 

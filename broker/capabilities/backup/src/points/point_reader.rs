@@ -1,7 +1,6 @@
 //! Finds a restore point in the store, and reads its metadata, log ends and manifests.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::time::{Duration, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use object_store::ObjectStore;
@@ -10,6 +9,7 @@ use strandline_protocol::{TopicPartition, Uuid};
 use strandline_replica::tier::manifest;
 use strandline_settings::topic_settings::{REMOTE_LOG_COPY_DISABLE, REMOTE_STORAGE_ENABLE};
 use strandline_supervisor::host::spawn_blocking;
+pub use strandline_text::dates::date;
 use strandline_tiering::transfer::check_complete;
 use strandline_tiering::{
     BackupObject, BackupStore, Catalog, CommitOutcome, ErasureEntry, Erasures, ManifestChange,
@@ -332,11 +332,6 @@ pub(crate) fn qualified_name(topic: &strandline_metadata::Topic) -> String {
 /// The name of a partition for operators.
 pub(crate) fn partition_name(topology: &Topology, tp: &TopicPartition) -> String {
     format!("{}-{}", topic_name(topology, &tp.topic_id), tp.partition)
-}
-
-/// Formats a time for display, in UTC.
-pub fn date(ms: i64) -> impl std::fmt::Display {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.unsigned_abs()))
 }
 
 /// Formats the time of a restore point. It is rounded up, so that `--at` with it selects the point.

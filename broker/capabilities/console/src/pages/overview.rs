@@ -82,7 +82,7 @@ async fn own(cx: &Context<'_>) -> Result<Page> {
 }
 
 fn banner(status: &Cluster) -> Markup {
-    let health = status.health.clone().unwrap_or_default();
+    let health = &status.health;
     let backup = health
         .restore_point_age_seconds
         .map(|age| format!(" The last complete restore point is {} old.", duration(age as f64)));

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use serde::Deserialize;
 use strandline_admin_api::types::FailBack;
 use strandline_metadata::Topic;
 use strandline_metadata::records::DeleteTopic;
@@ -20,7 +19,7 @@ use crate::links::Inner;
 use crate::session::Session;
 
 /// A step of the failback of one topic.
-#[derive(Debug, Deserialize)]
+#[derive(Debug)]
 pub struct Step {
     /// Its name in both clusters.
     pub topic: String,
@@ -31,8 +30,7 @@ pub struct Step {
 }
 
 /// The steps in their order.
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Debug)]
 pub enum Action {
     /// Reject producers.
     Close,

@@ -126,8 +126,8 @@ objects! {
         brokers: Vec<Broker>,
         /// What is wrong with brokers and partitions. `health` has these and all other findings.
         faults: Vec<Fault>,
-        /// The health report; null from a broker of an older version.
-        health: Option<Health>,
+        /// The health report.
+        health: Health,
         /// The metadata level.
         level: Level,
     }

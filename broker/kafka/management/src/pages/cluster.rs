@@ -35,7 +35,7 @@ impl ClusterStatus {
             rack: broker.rack.clone(),
         });
         Ok(Self {
-            health: cluster.health.clone().unwrap_or_default(),
+            health: cluster.health.clone(),
             traffic,
             broker: cluster.broker,
             cluster_id: cluster.cluster_id.clone(),

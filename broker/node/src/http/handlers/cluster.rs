@@ -46,7 +46,7 @@ pub(super) async fn get(cx: &Session, _: GetCluster) -> Result<Cluster> {
         metadata_leader: leader,
         brokers: brokers(&topology, &members, reachable.as_ref()),
         faults,
-        health: Some(health),
+        health,
         level: level_of(&topology),
     })
 }
