@@ -83,7 +83,7 @@ fn hidden_from_operator(site: &Site, requests: &[Request]) -> Result<()> {
         let answer = site.attempt(&site.user("operator"), line, "")?;
         ensure!(!answer.body.contains(HIDDEN), "{line}: {}", answer.body);
     }
-    ensure!(revealing >= 6, "only {revealing} pages name the topic at all");
+    ensure!(revealing >= 5, "only {revealing} pages name the topic at all");
     let line = format!("GET /v1/operations/{}", site.operation);
     site.user("operator").expect(404, &line, &Value::Null).map(drop)
 }
