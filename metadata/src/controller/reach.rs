@@ -46,8 +46,7 @@ impl Reach {
         is_majority(voters, |id| id == self.own || self.heard.get(&id).is_some_and(is_recent))
     }
 
-    /// A new controller waits longer: voters learn of it only after a write to its disk, and those of
-    /// version 0.8 after one to their own too.
+    /// A new controller waits longer: voters learn of it only after a write to its disk.
     pub(crate) fn must_step_down(
         &mut self,
         voters: &[BTreeSet<u64>],

@@ -133,10 +133,7 @@ impl ActiveController {
     /// Adds the clock of a broker, and compares those of all.
     fn compare_clocks(&self, beat: &BeatRequest, now: Duration) -> BeatAnswer {
         let mut clocks = self.clocks.lock();
-        // An older version does not tell it.
-        if beat.clock_ms != 0 {
-            clocks.hear(beat.broker_id, beat.clock_ms, beat.clock_jumped, now);
-        }
+        clocks.hear(beat.broker_id, beat.clock_ms, beat.clock_jumped, now);
         comparison(clocks.agree(&self.published.topology().brokers, now, self.session))
     }
 

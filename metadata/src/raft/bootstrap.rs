@@ -245,7 +245,7 @@ impl Peers<'_> {
 pub(super) async fn elect_self(raft: &Raft, own: u64, terms: &Terms) -> Result<(), MetadataError> {
     // A crash between vote and election leaves a voter that would wait for a timeout.
     if raft.current_leader().await != Some(own) {
-        terms.elect(raft, 0).await.map_err(|error| failed(&error))?;
+        terms.elect(raft).await.map_err(|error| failed(&error))?;
     }
     raft.wait(Some(LEADER_TIMEOUT))
         .metrics(|metrics| metrics.current_leader == Some(own), "this node leads")

@@ -2,8 +2,7 @@
 //!
 //! A higher term deposes the leader, so a node that merely cannot hear it must not raise its own.
 //! It first asks for votes in term 0, which changes nothing at a voter. The response says whether
-//! the voter still has a leader, and where its log ends. A broker of version 0.7 or older never
-//! reports a leader, so only its log decides.
+//! the voter still has a leader, and where its log ends.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -81,11 +80,8 @@ impl Campaign {
                 return has_majority;
             }
             self.contact.expect_leader();
-            // openraft ignores the term of a candidate that lacks entries. The only node that can
-            // win could then stay one term behind an older broker in every round.
-            let seen = self.contact.candidate_term();
             // An error means that the group has stopped.
-            drop(self.terms.elect(&self.raft, seen).await);
+            drop(self.terms.elect(&self.raft).await);
             true
         }
     }

@@ -82,8 +82,6 @@ pub(crate) struct LeaderContact {
     expected_leader: AtomicU64,
     /// Another voter would be a better leader.
     defers_to_others: AtomicBool,
-    /// The highest term in which another node has asked for this node's vote.
-    candidate_term: AtomicU64,
     /// The process of the leader seems to have ended, or has for certain.
     leader_end: watch::Sender<Option<LeaderEnd>>,
     /// The term of the last leader whose process has certainly exited.
@@ -120,7 +118,6 @@ impl LeaderContact {
             newest_leader: Mutex::default(),
             expected_leader: AtomicU64::new(0),
             defers_to_others: AtomicBool::new(false),
-            candidate_term: AtomicU64::new(0),
             leader_end: watch::Sender::new(None),
             ended_term: AtomicU64::new(0),
             leadership: OnceLock::new(),
@@ -322,15 +319,6 @@ impl LeaderContact {
     /// This node has granted its vote, or asked for votes: there may be a new leader soon.
     pub(crate) fn expect_leader(&self) {
         self.expected_leader.store(micros(self.now()), Ordering::Relaxed);
-    }
-
-    /// Another node has asked for this node's vote in `term`.
-    pub(crate) fn hear_candidate(&self, term: u64) {
-        self.candidate_term.fetch_max(term, Ordering::Relaxed);
-    }
-
-    pub(crate) fn candidate_term(&self) -> u64 {
-        self.candidate_term.load(Ordering::Relaxed)
     }
 
     /// Lets the other voters campaign first: one has more entries, or they cannot reach this node.

@@ -148,7 +148,6 @@ impl PeerService {
         if self.history.is_other(request.vote.leader_id.node_id) {
             return None;
         }
-        self.contact.hear_candidate(request.vote.leader_id.term);
         let mut has_leader = self.has_leader().await?;
         // The candidate may have heard of the leader's end a moment before this node. A refusal
         // would delay the election by a whole round, so wait briefly for the same news.

@@ -54,11 +54,11 @@ impl Terms {
         Self { random: u32::from_be_bytes([a, b, c, d]) }
     }
 
-    /// Starts an election in a term after `seen`, and after this node's own.
+    /// Starts an election in a term after this node's own.
     #[expect(clippy::result_large_err, reason = "openraft's error type")]
-    pub(super) async fn elect(&self, raft: &Raft, seen: u64) -> Result<(), Fatal<u64>> {
+    pub(super) async fn elect(&self, raft: &Raft) -> Result<(), Fatal<u64>> {
         let own = raft.server_metrics().borrow().vote.leader_id.term;
-        raise_term(raft, skip(own.max(seen), self.random)).await;
+        raise_term(raft, skip(own, self.random)).await;
         raft.trigger().elect().await
     }
 }

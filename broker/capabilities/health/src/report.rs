@@ -26,12 +26,10 @@ pub struct Report {
     /// The time of the last complete restore point.
     pub restore_point_ms: Option<i64>,
     /// The age of the oldest acknowledged record that is not in the object store.
-    #[serde(default)]
     pub recovery_point_ms: Option<u64>,
     /// There is an object store, but that age is not known.
-    #[serde(default)]
     pub is_recovery_point_unknown: bool,
-    /// Only in the findings of one broker, and not in those of an older version.
+    /// Only in the findings of one broker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<SharedSettings>,
 }

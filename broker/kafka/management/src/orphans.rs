@@ -29,9 +29,6 @@ const UNCLEAN: i8 = 1;
 const ELECTIONS_AT_ONCE: usize = 256;
 const ELECTION_TIMEOUT_MS: i32 = 25_000;
 
-/// What an unclean election has done if it gives no report.
-const UNCOMPARED: &str = "the first live replica leads it";
-
 /// Maximum number of partitions that a message lists by name.
 const NAMED_PARTITIONS_MAX: usize = 10;
 
@@ -174,7 +171,7 @@ impl RemainingReplicas {
                         "{name} has a leader by now; the brokers' logs say whether it has lost records"
                     )),
                     (ErrorCode::None, report) => {
-                        departing.reporter.note(format!("{name}: {}", report.unwrap_or(UNCOMPARED)));
+                        departing.reporter.note(format!("{name}: {}", report.unwrap_or("recovered")));
                     }
                     (_, reason) => check(result.error_code, reason, &format!("cannot recover {name}"))?,
                 }

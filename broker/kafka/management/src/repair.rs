@@ -73,11 +73,8 @@ async fn check_at_leader(
     let mut obstacles = Vec::new();
     let result = loop {
         let result = ask(client, name, &asked, "cannot check the partition").await?;
-        // An older leader does nothing, because it sees a request to delete records before offset 0.
-        ensure!(
-            result.checked_to > asked.check_from,
-            "cannot check {name}-{partition}: its leader is too old to search other copies; upgrade it first"
-        );
+        // Apache Kafka does nothing, because it sees a request to delete records before offset 0.
+        ensure!(result.checked_to > asked.check_from, "the leader cannot check {name}-{partition}");
         obstacles.extend(result.error_message.lines().map(str::to_owned));
         if result.checked_to == i64::MAX {
             break result;

@@ -46,7 +46,7 @@ impl Principal {
     }
 
     /// `TYPE:NAME`, or a JSON array of that and the groups. The array has no literal colon, so
-    /// [`parse`](Self::parse), which older brokers use, fails instead of losing the groups.
+    /// [`parse`](Self::parse) fails instead of losing the groups.
     pub fn encode(&self) -> String {
         if self.groups.is_none() {
             return self.to_string();

@@ -53,7 +53,7 @@ objects! {
     struct TenantPins {
         /// Those that were never registered.
         certificates: Vec<PinnedCertificate>,
-        /// The brokers that did not answer, or run an older version. Empty if no broker that
+        /// The brokers that did not answer. Empty if no broker that
         /// answered has logins by certificate.
         unchecked_brokers: Vec<i32>,
         /// Whether a broker that answered has a listener with logins by certificate.
