@@ -106,9 +106,9 @@ impl Connections {
     }
 
     /// Closes the connections to a process that has exited.
-    pub(crate) async fn close(&self, node: NodeId) {
+    pub(crate) fn close(&self, node: NodeId) {
         for outgoing in self.all_to(node) {
-            let open = outgoing.0.lock().await.open.take();
+            let open = outgoing.state.lock().open.take();
             if let Some((connection, _)) = open {
                 connection.close(VarInt::from_u32(0), b"the process has ended");
             }
@@ -116,9 +116,9 @@ impl Connections {
     }
 
     /// Closes the connections to a former process of a node that has just connected.
-    async fn close_former(&self, peer: Peer) {
+    fn close_former(&self, peer: Peer) {
         for outgoing in self.all_to(peer.node) {
-            let mut state = outgoing.0.lock().await;
+            let mut state = outgoing.state.lock();
             state.failed = None;
             let is_former = |(_, known): &(_, Peer)| known.incarnation != peer.incarnation;
             if let Some((connection, _)) = state.open.take_if(|open| is_former(open)) {
@@ -131,7 +131,7 @@ impl Connections {
     async fn close_all_former(self, mut connected: broadcast::Receiver<Peer>) {
         loop {
             match connected.recv().await {
-                Ok(peer) => self.close_former(peer).await,
+                Ok(peer) => self.close_former(peer),
                 Err(broadcast::error::RecvError::Lagged(_)) => {}
                 Err(broadcast::error::RecvError::Closed) => return,
             }
@@ -141,7 +141,23 @@ impl Connections {
 
 /// One connection to a node, or why there is none.
 #[derive(Debug, Default)]
-struct Outgoing(tokio::sync::Mutex<State>);
+struct Outgoing {
+    /// Allows one attempt at a time. An attempt at a former address takes seconds to fail, so it
+    /// must not hold `state`, which the node's own connections to this one need.
+    connecting: tokio::sync::Mutex<()>,
+    state: Mutex<State>,
+}
+
+impl Outgoing {
+    /// The open connection, or the last error during the pause after it.
+    fn current(&self) -> Option<Result<quinn::Connection, LinkError>> {
+        let mut state = self.state.lock();
+        state.open.take_if(|(connection, _)| connection.close_reason().is_some());
+        let open = state.open.as_ref().map(|(connection, _)| Ok(connection.clone()));
+        let failed = state.failed.as_ref().filter(|failed| Instant::now() < failed.until);
+        open.or_else(|| failed.map(|failed| Err(failed.error.clone())))
+    }
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -205,18 +221,17 @@ impl Endpoint {
         number: u8,
     ) -> Result<quinn::Connection, LinkError> {
         let outgoing = self.outgoing.to(node, number);
-        let mut state = outgoing.0.lock().await;
-        if let Some((connection, _)) = &state.open {
-            if connection.close_reason().is_none() {
-                return Ok(connection.clone());
-            }
-            state.open = None;
+        if let Some(current) = outgoing.current() {
+            return current;
         }
-        if let Some(failed) = state.failed.as_ref().filter(|failed| Instant::now() < failed.until) {
-            return Err(failed.error.clone());
+        let _one = outgoing.connecting.lock().await;
+        if let Some(current) = outgoing.current() {
+            return current;
         }
         let connect = |address| self.connect_numbered(address, node, number);
-        match Box::pin(self.shared.addresses.connect(node, self.lane, connect)).await {
+        let connected = Box::pin(self.shared.addresses.connect(node, self.lane, connect)).await;
+        let mut state = outgoing.state.lock();
+        match connected {
             Ok((connection, peer)) => {
                 state.failed = None;
                 state.open = Some((connection.clone(), peer));
@@ -248,7 +263,7 @@ impl Endpoint {
         self.shared.addresses.found(peer.node, address);
         self.shared.addresses.confirm(peer.node, resolved);
         let outgoing = self.outgoing.to(peer.node, 0);
-        *outgoing.0.lock().await = State { open: Some((connection, peer)), failed: None };
+        *outgoing.state.lock() = State { open: Some((connection, peer)), failed: None };
         Ok(peer.node)
     }
 
@@ -375,7 +390,7 @@ impl Endpoint {
         let late = |_| LinkError::Lost("the handshake timed out".to_owned());
         let (connection, peer) = greeted.map_err(late)??;
         self.shared.addresses.connected_from(peer.node, address.ip());
-        self.outgoing.close_former(peer).await;
+        self.outgoing.close_former(peer);
         // Fails only if there is no receiver.
         let _ = self.shared.connected.send(peer);
         self.traffic.add(&connection);

@@ -126,7 +126,7 @@ async fn follow_processes(
         match events.recv().await {
             Ok(ProcessEvent::Ended(node)) => {
                 for lane in [&control, &bulk] {
-                    lane.connections().close(node).await;
+                    lane.connections().close(node);
                 }
             }
             Ok(ProcessEvent::Alive(node)) => {

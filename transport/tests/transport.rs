@@ -202,6 +202,27 @@ async fn frames_arrive_on_both_lanes_and_after_a_restart() {
     one.close();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_moved_is_served_while_its_former_address_is_tried() {
+    let dir = tempfile::tempdir().unwrap();
+    authority(dir.path(), cluster(1));
+    let second = address();
+    let two = start_at(second, &dir.path().join("2"), 2, 1);
+    let former = tokio::net::UdpSocket::bind(address()).await.unwrap();
+    two.set_address(1, &former.local_addr().unwrap().to_string());
+    let one = start_at(address(), &dir.path().join("1"), 1, 1);
+    let served = async {
+        former.readable().await.unwrap();
+        one.set_address(2, &second.to_string());
+        echo(&one, Lane::Control, b"hello").await
+    };
+    tokio::select! {
+        biased;
+        _ = call(&two, 1, Lane::Control, ECHO, Bytes::new()) => panic!("the attempt ended first"),
+        echoed = served => assert_eq!(echoed.unwrap(), "hello"),
+    }
+}
+
 /// Starts a node on another loopback address than its name resolves to, and returns that name.
 #[cfg(target_os = "linux")]
 fn start_moved(dir: &Path, node: u8) -> (Arc<dyn Link>, String) {
