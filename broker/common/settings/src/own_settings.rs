@@ -455,8 +455,7 @@ settings! {
         };
     METADATA_MIGRATE: bool = BrokerStatic(Own) "metadata.migrate",
         "Whether a cluster below metadata level 9 is raised to the current level when its brokers \
-         start. Stop all brokers first. This cannot be undone. Without it, such a broker exits and \
-         changes nothing. It has no effect on a cluster at level 9 or higher." {
+         start. Stop all brokers first. This cannot be undone. Without it, such a broker exits." {
             default: Fallback::Text("false"),
             dev: Some("true"),
         };
