@@ -52,7 +52,8 @@ pub enum MetadataError {
         "the metadata is at level {level}, but this version runs only at level {} or higher. Either \
          stop all brokers and start them with metadata.migrate=true, which cannot be undone, or \
          first upgrade one broker at a time to 0.9.0 and run `strandline cluster upgrade \
-         --finalize`. Until then, the former version can still use this data directory; see \
+         --finalize`. If the other brokers have done that already, start this one with 0.9.0 once. \
+         Until then, the former version can still use this data directory; see \
          docs/operations/upgrades.md",
         level::RUNNABLE_MIN
     )]
@@ -60,6 +61,12 @@ pub enum MetadataError {
         /// The level in the directory.
         level: i32,
     },
+    /// A node that started to migrate refuses the previous release, which a rollback would need.
+    #[error(
+        "the cluster is at level {0} already, and needs no migration. This broker has caught up \
+         with it; start it again"
+    )]
+    NothingToMigrate(i32),
     /// The directory belongs to another cluster.
     #[error("the metadata belongs to cluster {found}, not to cluster {expected}")]
     ForeignCluster {

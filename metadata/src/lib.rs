@@ -84,7 +84,7 @@ pub use metadata::{MemberStatus, Metadata, MetadataStats, Registration};
 pub use options::{ClusterOptions, MetadataOptions, RaftTimers};
 pub use outcome::{Outcome, Refusal, Reply};
 pub use raft::{
-    AccessExceptions, QuorumRecovery, RestoredBy, RestoredMetadata, RestoredOffsets, directory_id,
-    has_log, outdated_level,
+    AccessExceptions, Outdated, QuorumRecovery, RestoredBy, RestoredMetadata, RestoredOffsets,
+    directory_id, has_log, outdated,
 };
 pub use snapshot::reserve::AvailableSpace;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use strandline_metadata::records::ScramCredentialRecord;
 use strandline_metadata::{
-    ClusterOptions, Metadata, MetadataError, MetadataOptions, RaftTimers, Registration, level,
-    outdated_level,
+    ClusterOptions, Metadata, MetadataError, MetadataOptions, Outdated, RaftTimers, Registration,
+    level, outdated,
 };
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::SystemClock;
@@ -140,13 +140,13 @@ pub(crate) fn initial_level(settings: &Settings) -> i32 {
 /// Whether the metadata of this stopped broker is too old to run. Blocks, and changes no data.
 ///
 /// # Errors
-/// If it is, and `metadata.migrate` is not set, or if the metadata cannot be read.
+/// If a migration has to begin and `metadata.migrate` is not set, or if the metadata cannot be read.
 pub fn must_migrate(settings: &Settings) -> Result<bool, StartError> {
-    match outdated_level(&settings.data_dir().join("metadata"))? {
-        Some(level) if !settings.get(&METADATA_MIGRATE) => {
+    match outdated(&settings.data_dir().join("metadata"))? {
+        Some(Outdated::Level(level)) if !settings.get(&METADATA_MIGRATE) => {
             Err(MetadataError::Outdated { level }.into())
         }
-        outdated => Ok(outdated.is_some()),
+        found => Ok(found.is_some()),
     }
 }
 

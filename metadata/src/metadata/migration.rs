@@ -12,21 +12,23 @@ use crate::level;
 impl Metadata {
     /// Returns when this build can run the cluster. It waits for a majority as long as necessary.
     pub(super) async fn migrate(&self) -> Result<(), MetadataError> {
-        let from_level = self.topology().level;
-        if !level::is_outdated(from_level) {
-            return Ok(());
-        }
-        if !self.inner.options.migrates {
-            return Err(MetadataError::Outdated { level: from_level });
-        }
-        tracing::info!(from_level, "migrating the metadata");
-        while level::is_outdated(self.topology().level) {
-            match self.propose(level::MIGRATION).await {
-                Ok(_) | Err(ProposeError::TimedOut) => {}
-                Err(error) => return Err(MetadataError::Migration(error)),
+        let (from_level, migrates) = (self.topology().level, self.inner.options.migrates);
+        if level::is_outdated(from_level) {
+            if !migrates {
+                return Err(MetadataError::Outdated { level: from_level });
             }
+            tracing::info!(from_level, "migrating the metadata");
+            while level::is_outdated(self.topology().level) {
+                match self.propose(level::MIGRATION).await {
+                    Ok(_) | Err(ProposeError::TimedOut) => {}
+                    Err(error) => return Err(MetadataError::Migration(error)),
+                }
+            }
+            tracing::info!(to_level = self.topology().level, "migrated the metadata");
         }
-        tracing::info!(to_level = self.topology().level, "migrated the metadata");
-        Ok(())
+        match self.topology().level {
+            found @ ..level::MAX if migrates => Err(MetadataError::NothingToMigrate(found)),
+            _ => Ok(()),
+        }
     }
 }

@@ -26,6 +26,7 @@ use crate::controller::{
 use crate::deletion_clock::comparison;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
+use crate::level;
 use crate::published::Published;
 use crate::records::*;
 
@@ -217,6 +218,10 @@ impl ActiveController {
                 let nodes = BTreeMap::from([(node_id, member)]);
                 let change = ChangeMembers::SetNodes(nodes);
                 self.writer.raft.change_membership(change, true).await
+            }
+            // It may lack the permission to migrate, so it waits until that is done.
+            None if level::is_outdated(self.published.topology().level) => {
+                return answer(NOT_LEADER, String::new());
             }
             None => self.writer.raft.add_learner(node_id, member, false).await,
         };

@@ -60,6 +60,6 @@ pub use log_store::has_log;
 pub(crate) use messages::Request;
 pub(crate) use network::ask;
 pub use quorum_recovery::QuorumRecovery;
-pub use replay::outdated_level;
+pub use replay::{Outdated, outdated};
 pub use restored::{AccessExceptions, RestoredBy, RestoredMetadata, RestoredOffsets};
 pub use wal::memory::{DurableLog, SimulatedLog};

@@ -24,25 +24,33 @@ const CHUNK_BYTES: usize = 8 << 20;
 /// A group's first entries are its members, an empty one, and the one that sets its level.
 const FOUNDING_ENTRIES: usize = 8;
 
-/// The level of the metadata in `dir`, if it must be migrated. Blocks. This is known before a node
+/// Metadata that this build cannot serve until it is migrated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outdated {
+    /// Its former version can still use it.
+    Level(i32),
+    /// The log has the entry of a migration that may not be committed. There is no way back.
+    Migrating,
+}
+
+/// Whether the metadata in `dir` must be migrated. Blocks. This is known before a node
 /// votes or opens its journal, which could both leave what its former version cannot use.
 ///
 /// # Errors
 /// If another process uses an old directory, or its files are damaged.
-pub fn outdated_level(dir: &Path) -> Result<Option<i32>, MetadataError> {
+pub fn outdated(dir: &Path) -> Result<Option<Outdated>, MetadataError> {
     // A start reports damage, so a failure here only costs the replay.
     if !super::has_log(dir) || lowest_level(dir).is_ok_and(|level| level >= level::RUNNABLE_MIN) {
         return Ok(None);
     }
     let _lock = DirectoryLock::take(dir)?;
     let (image, committed) = replay(dir).map_err(|error| MetadataError::opening(dir, error))?;
-    let level = match image.topology.level {
+    Ok(match image.topology.level {
         // The next leader may drop the entry of an interrupted migration. That of a finalized
         // upgrade counts, because brokers of the previous release may be this node's peers.
-        level::MAX => committed,
-        last => last,
-    };
-    Ok(level::is_outdated(level).then_some(level))
+        level::MAX => level::is_outdated(committed).then_some(Outdated::Migrating),
+        last => level::is_outdated(last).then_some(Outdated::Level(last)),
+    })
 }
 
 /// A level that the directory has at least, which is found without reading all of it.

@@ -62,6 +62,9 @@ async fn recover(
     let own = certificate.unwrap_or_else(|| u64::try_from(settings.get(&NODE_ID)).unwrap_or(0));
     let lost: BTreeSet<u64> = lost.iter().copied().collect();
     check_lost(&settings, &recovery, own, &lost).await?;
+    if migrates {
+        note("This also migrates the cluster to this version's level, which cannot be undone.");
+    }
     let (last, lost_text) = (recovery.last_index(), list(&mut lost.iter()));
     let backup = backup(&settings).await;
     let stored = backup.as_ref().map(|(_, entry)| *entry);
