@@ -22,6 +22,20 @@ pub(crate) const MIGRATION: MigrateLevel = MigrateLevel { below: RUNNABLE_MIN, l
 
 // `apply` replays old entries by the rules of their level.
 
+/// Partitions can change their replicas.
+pub(crate) const REASSIGNMENT: i32 = 2;
+/// Pending offsets have their places in the order of commits.
+pub(crate) const ORDERED_OFFSETS: i32 = 3;
+/// Members of groups are stored with their principals.
+pub(crate) const MEMBER_PRINCIPALS: i32 = 3;
+/// Replicas leave a partition only when its leader asks for it.
+pub(crate) const LEADER_ENDS_REASSIGNMENT: i32 = 3;
+/// The metadata has the progress of each broker.
+pub(crate) const BROKER_PROGRESS: i32 = 3;
+/// The metadata has what a deleted topic needs to come back.
+pub(crate) const UNDELETE: i32 = 3;
+/// Brokers are registered with their slots.
+pub(crate) const SLOTS: i32 = 4;
 /// Leader epochs belong to a life of the cluster, which a restore ends.
 pub(crate) const CLUSTER_LIVES: i32 = 4;
 /// Tenants have plans and limits, and can be erased.
@@ -127,41 +141,6 @@ pub const fn allows(level: i32, needed: i32) -> bool {
 /// that far; the ids of linked producers start at 2⁵⁶.
 pub(crate) const fn lowest_producer_id(level: i32) -> i64 {
     if level >= 4 { 1 << 54 } else { 0 }
-}
-
-/// Whether partitions change their replicas at a level.
-pub(crate) const fn supports_reassignment(level: i32) -> bool {
-    allows(level, 2)
-}
-
-/// Whether pending offsets have their places in the order of commits at a level.
-pub(crate) const fn orders_offsets(level: i32) -> bool {
-    allows(level, 3)
-}
-
-/// Whether members of groups are stored with their principals at a level.
-pub(crate) const fn stores_member_principals(level: i32) -> bool {
-    allows(level, 3)
-}
-
-/// Whether replicas leave only by the word of the leader that stays, at a level.
-pub(crate) const fn leader_ends_reassignment(level: i32) -> bool {
-    allows(level, 3)
-}
-
-/// Whether the metadata has the progress of each broker at a level.
-pub(crate) const fn stores_broker_progress(level: i32) -> bool {
-    allows(level, 3)
-}
-
-/// Whether brokers are registered with their slots at a level.
-pub(crate) const fn stores_slots(level: i32) -> bool {
-    allows(level, 4)
-}
-
-/// Whether the metadata has what a deleted topic needs to come back, at a level.
-pub(crate) const fn remembers_deleted_topics(level: i32) -> bool {
-    allows(level, 3)
 }
 
 #[cfg(test)]

@@ -54,7 +54,9 @@ impl Image {
             journal_id: command.journal_id,
             data_directory: command.data_directory,
             progress: match progress {
-                progress if repeated || !level::stores_broker_progress(self.topology.level) => {
+                progress
+                    if repeated || !level::allows(self.topology.level, level::BROKER_PROGRESS) =>
+                {
                     progress
                 }
                 progress => Some(Progress {
@@ -98,7 +100,7 @@ impl Image {
         if topology.retired(command.broker_id).is_some() {
             return Err(Refusal::BrokerRetired);
         }
-        if command.slot.is_empty() || !level::stores_slots(topology.level) {
+        if command.slot.is_empty() || !level::allows(topology.level, level::SLOTS) {
             return Ok(None);
         }
         match topology.slot_holder(command.broker_id, &command.slot) {
@@ -167,7 +169,7 @@ impl Image {
     /// is in sync with needs the broker, which may come back with the records.
     pub(super) fn remove_broker(&mut self, command: &RemoveBroker) -> Outcome {
         let broker = self.topology.brokers.get(&command.broker_id).ok_or(Refusal::UnknownBroker)?;
-        let can_move = level::supports_reassignment(self.topology.level);
+        let can_move = level::allows(self.topology.level, level::REASSIGNMENT);
         let needed = |partition: &PartitionRegistration| {
             let needed = if can_move { &partition.isr } else { &partition.replicas };
             needed.contains(&command.broker_id) || partition.last_known.contains(&command.broker_id)

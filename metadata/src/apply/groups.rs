@@ -34,7 +34,7 @@ impl Image {
     pub(super) fn update_modern_group(&mut self, command: UpdateModernGroup) -> Outcome {
         let mut record = command.group;
         check_shard(command.shard, &record.group_id)?;
-        if !level::stores_member_principals(self.topology.level) {
+        if !level::allows(self.topology.level, level::MEMBER_PRINCIPALS) {
             record.members.iter_mut().for_each(|member| member.principal = StrBytes::default());
         }
         let has_assignment_epochs = level::allows(self.topology.level, level::ASSIGNMENT_EPOCHS)

@@ -28,7 +28,7 @@ impl Image {
         producer_id: Option<i64>,
     ) -> Outcome {
         check_shard(command.shard, &command.group_id)?;
-        let in_order = level::orders_offsets(self.topology.level);
+        let in_order = level::allows(self.topology.level, level::ORDERED_OFFSETS);
         let mut unknown = Vec::new();
         let mut known = Vec::with_capacity(command.topics.len());
         for topic in command.topics {
@@ -79,7 +79,7 @@ impl Image {
 
     pub(super) fn delete_offsets(&mut self, command: &DeleteOffsets) -> Outcome {
         check_shard(command.shard, &command.group_id)?;
-        let in_order = level::orders_offsets(self.topology.level);
+        let in_order = level::allows(self.topology.level, level::ORDERED_OFFSETS);
         self.tables.change_group(&command.group_id, |shard| {
             let Some(group) = shard.groups.get_mut(&command.group_id) else {
                 return Err(Refusal::GroupIdNotFound);

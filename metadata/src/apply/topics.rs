@@ -164,7 +164,7 @@ impl Image {
         self.topology_changed = true;
         let positions = self.take_positions(&topic);
         let mut tiered = Vec::new();
-        let may_come_back = level::remembers_deleted_topics(self.topology.level);
+        let may_come_back = level::allows(self.topology.level, level::UNDELETE);
         for partition in 0..topic.partitions.len() {
             let partition = i32::try_from(partition).expect("the limit fits");
             let key = TopicPartition { topic_id: topic.id, partition };

@@ -88,7 +88,7 @@ impl OffsetExpiration<'_> {
             }
         };
         // What is decided next may go back to it.
-        let is_pending = level::orders_offsets(self.topology.level)
+        let is_pending = level::allows(self.topology.level, level::ORDERED_OFFSETS)
             && group.has_pending(topic_id, offset.partition);
         !is_needed && !is_pending && self.is_old(group, offset)
     }

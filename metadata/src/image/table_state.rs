@@ -11,20 +11,15 @@ use crate::records::{TableSchema, TableStateRecord};
 const TABLE_SCHEMAS_MAX: usize = 1_000;
 
 /// The topic config that turns the table on.
-pub(crate) const TABLE_MODE: &str = "table.mode";
+const TABLE_MODE: &str = "table.mode";
 
 /// What follows a table's name in the name of its table of rejected records.
 pub const REJECTED_SUFFIX: &str = "_rejected";
 
-/// Whether a value of `table.mode` asks for a table.
-pub(crate) fn is_table_mode(value: &str) -> bool {
-    !matches!(value.trim(), "" | "none")
-}
-
 impl Topic {
     /// Whether its configs ask for a table.
     pub fn wants_table(&self) -> bool {
-        self.configs.get(TABLE_MODE).is_some_and(|mode| is_table_mode(mode))
+        self.configs.get(TABLE_MODE).is_some_and(|mode| !matches!(mode.trim(), "" | "none"))
     }
 
     /// The first offset of a partition that its table does not have.

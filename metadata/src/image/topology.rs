@@ -292,7 +292,7 @@ impl Topology {
 
     /// Whether replicas can leave a partition only when its leader asks for it. A broker that is alone has nobody to ask.
     pub(crate) fn leader_ends_reassignment(&self) -> bool {
-        level::leader_ends_reassignment(self.level) && self.brokers.len() > 1
+        level::allows(self.level, level::LEADER_ENDS_REASSIGNMENT) && self.brokers.len() > 1
     }
 
     /// Whether partitions have eligible leader replicas, and an unclean election compares all copies.

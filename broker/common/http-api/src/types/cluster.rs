@@ -155,7 +155,7 @@ objects! {
         /// Its share of the groups.
         groups_percent: usize,
         /// The highest metadata level of its release.
-        supported_level: Option<i32> = default,
+        supported_level: i32,
     }
 
     /// Something that is wrong in the cluster.

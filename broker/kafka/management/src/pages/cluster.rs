@@ -108,7 +108,7 @@ struct BrokerStatus {
     /// Its share of the groups, in percent.
     groups: usize,
     /// That of its release.
-    supported_level: Option<i32>,
+    supported_level: i32,
     slot: Option<String>,
     rack: Option<String>,
 }
@@ -134,11 +134,8 @@ impl fmt::Display for ClusterStatus {
             let behind = broker.behind.map_or_else(|| "-".to_owned(), |behind| behind.to_string());
             let is_mixed =
                 self.brokers.iter().any(|other| other.supported_level != broker.supported_level);
-            let release = broker
-                .supported_level
-                .filter(|_| is_mixed)
-                .map(|level| format!("  (release of level {level})"))
-                .unwrap_or_default();
+            let release = format!("  (release of level {})", broker.supported_level);
+            let release = if is_mixed { release.as_str() } else { "" };
             let slot = broker.slot.as_ref().map(|slot| format!("  {slot}")).unwrap_or_default();
             writeln!(
                 f,

@@ -100,7 +100,7 @@ fn brokers(
             behind: member.and_then(|member| Some(last_index? - member.last_index?)),
             partitions: led.get(id).copied().unwrap_or(0),
             groups_percent: 100 * shards / topology.shards.len(),
-            supported_level: Some(broker.levels.1),
+            supported_level: broker.levels.1,
         }
     });
     brokers.collect()
