@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use strandline_log::Journal;
-use strandline_metadata::{AvailableSpace, Metadata, MetadataOptions};
+use strandline_metadata::{AvailableSpace, Metadata, MetadataError, MetadataOptions};
 use strandline_transport::NodeId;
 use tokio::sync::Notify;
 
@@ -125,9 +125,13 @@ pub(crate) fn on_disk(options: MetadataOptions, disk: &Disk, faults: &Faults) ->
     MetadataOptions { simulated_log, available, ..options }
 }
 
-/// `strandline cluster init`.
+/// `strandline cluster init`. An outdated level stays as it is, until the next start migrates it.
 async fn init(process: Arc<Process>, options: MetadataOptions) -> Result<(), String> {
-    Metadata::start(options, process).await.map_err(|error| error.to_string())?.shutdown().await;
+    match Metadata::start(options, process).await {
+        Ok(metadata) => metadata.shutdown().await,
+        Err(MetadataError::Outdated { .. }) => {}
+        Err(error) => return Err(error.to_string()),
+    }
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_metadata::{
-    ClusterOptions, Metadata, MetadataError, MetadataOptions, RaftTimers, Registration,
+    ClusterOptions, Metadata, MetadataError, MetadataOptions, RaftTimers, Registration, level,
 };
 use strandline_protocol::clock::{Clock, Stopwatch};
 use strandline_supervisor::host::spawn_blocking;
@@ -87,6 +87,8 @@ pub(super) fn options(
     MetadataOptions {
         cluster: Some(cluster),
         snapshot_log_bytes: settings.snapshot_log_bytes,
+        // The others begin with empty disks, and must not need the permission.
+        migrates: node == 1 && settings.level < level::RUNNABLE_MIN,
         ..on_disk(options, disk, faults)
     }
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use strandline_metadata::Metadata;
+use strandline_metadata::{Metadata, level};
 use strandline_seeds::{first_seed, seed_count};
 
 use self::load::Load;
@@ -45,7 +45,10 @@ fn found(settings: Settings) -> Cluster {
 }
 
 fn random_history() {
-    let settings = Settings::draw();
+    let mut settings = Settings::draw();
+    if one_in(4) {
+        settings.level = random::pick(&Vec::from_iter(level::MIN..level::RUNNABLE_MIN));
+    }
     let (mut cluster, schedule) = (found(settings), Schedule::draw(&[]));
     if !one_in(4) {
         cluster.await_health();
