@@ -34,6 +34,7 @@ impl Image {
         let slot = self.admitted_slot(&command)?;
         let progress = registered.as_ref().and_then(|broker| broker.progress);
         // Level 2 does not know how far a broker has come.
+        let has_progress = level::allows(self.topology.level, level::BROKER_PROGRESS);
         let is_older = !repeated
             && progress.is_some_and(|known| {
                 !command.continues || command.journal_sequence < known.journal_sequence
@@ -54,11 +55,7 @@ impl Image {
             journal_id: command.journal_id,
             data_directory: command.data_directory,
             progress: match progress {
-                progress
-                    if repeated || !level::allows(self.topology.level, level::BROKER_PROGRESS) =>
-                {
-                    progress
-                }
+                progress if repeated || !has_progress => progress,
                 progress => Some(Progress {
                     journal_sequence: command.journal_sequence,
                     ..progress.unwrap_or_default()
