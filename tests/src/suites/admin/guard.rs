@@ -76,7 +76,7 @@ fn is_recorded(audit: &[Value], request: &Request) -> Result<()> {
 fn hidden_from_operator(site: &Site, requests: &[Request]) -> Result<()> {
     let pages =
         requests.iter().filter(|of| of.line.starts_with("GET") && !of.line.contains(ABSENT));
-    let pages = pages.map(|of| &*of.line).chain(["GET /v1/tier/objects"]);
+    let pages = pages.map(|request| &*request.line).chain(["GET /v1/tier/objects"]);
     let mut revealing = 0;
     for line in pages {
         revealing += usize::from(site.user("admin").send(line, "")?.body.contains(HIDDEN));
