@@ -3,7 +3,9 @@
 //! The search knows nothing of journals or objects, so it also finds what is left in recycled
 //! space. It decompresses every record batch and every zstd frame, wherever one begins.
 
+use std::collections::HashSet;
 use std::io::{ErrorKind, Read as _};
+use std::mem::take;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
@@ -23,15 +25,20 @@ const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 pub(crate) fn search(path: &Path, markers: &[impl AsRef<str>]) -> Result<Vec<PathBuf>> {
     let markers: Vec<_> = markers.iter().map(|it| memmem::Finder::new(it.as_ref())).collect();
     let (mut found, mut left) = (Vec::new(), vec![path.to_owned()]);
-    while let Some(path) = left.pop() {
+    let (mut seen, mut has_new) = (HashSet::new(), false);
+    // A broker may move records to a new file after the listing, so it lists until none is new.
+    while let Some(path) = left.pop().or_else(|| take(&mut has_new).then(|| path.to_owned())) {
         let visited = if path.is_dir() {
             std::fs::read_dir(&path).and_then(|mut entries| {
                 entries.try_for_each(|entry| entry.map(|entry| left.push(entry.path())))
             })
-        } else {
+        } else if seen.insert(path.clone()) {
+            has_new = true;
             std::fs::read(&path).map(|bytes| {
                 found.extend(contains(&trimmed(bytes), &markers).then(|| path.clone()));
             })
+        } else {
+            Ok(())
         };
         // Brokers delete files meanwhile.
         if !visited.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
