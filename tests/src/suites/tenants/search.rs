@@ -5,13 +5,14 @@
 
 use std::collections::HashSet;
 use std::io::{ErrorKind, Read as _};
-use std::mem::take;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use memchr::{memchr_iter, memmem};
 use strandline_protocol::record_batch::RecordBatch;
+
+use crate::shared::common::files;
 
 /// The position and the value of the version in a record batch.
 const MAGIC_AT: usize = 16;
@@ -21,32 +22,27 @@ const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
-/// The files in and below `path` that contain any of the `markers`.
-pub(crate) fn search(path: &Path, markers: &[impl AsRef<str>]) -> Result<Vec<PathBuf>> {
+/// The files below `dir` that contain any of the `markers`.
+pub(crate) fn search(dir: &Path, markers: &[impl AsRef<str>]) -> Result<Vec<PathBuf>> {
     let markers: Vec<_> = markers.iter().map(|it| memmem::Finder::new(it.as_ref())).collect();
-    let (mut found, mut left) = (Vec::new(), vec![path.to_owned()]);
-    let (mut seen, mut has_new) = (HashSet::new(), false);
-    // A broker may move records to a new file after the listing, so it lists until none is new.
-    while let Some(path) = left.pop().or_else(|| take(&mut has_new).then(|| path.to_owned())) {
-        let visited = if path.is_dir() {
-            std::fs::read_dir(&path).and_then(|mut entries| {
-                entries.try_for_each(|entry| entry.map(|entry| left.push(entry.path())))
-            })
-        } else if seen.insert(path.clone()) {
-            has_new = true;
-            std::fs::read(&path).map(|bytes| {
-                found.extend(contains(&trimmed(bytes), &markers).then(|| path.clone()));
-            })
-        } else {
-            Ok(())
-        };
-        // Brokers delete files meanwhile.
-        if !visited.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-            visited.with_context(|| format!("failed to read {}", path.display()))?;
+    let (mut found, mut seen) = (Vec::new(), HashSet::new());
+    // A broker may move records to a new file during the search, so list again until none is new.
+    loop {
+        let mut unread = files(dir)?;
+        unread.retain(|file| seen.insert(file.clone()));
+        if unread.is_empty() {
+            found.sort();
+            return Ok(found);
+        }
+        for file in unread {
+            let bytes = match std::fs::read(&file) {
+                // Brokers delete files meanwhile.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                read => read.with_context(|| format!("failed to read {}", file.display()))?,
+            };
+            found.extend(contains(&trimmed(bytes), &markers).then_some(file));
         }
     }
-    found.sort();
-    Ok(found)
 }
 
 /// Most of the files of a broker are space that it has reserved.
