@@ -127,9 +127,13 @@ impl Machine {
     }
 }
 
+pub(crate) fn node_id(broker: i32) -> NodeId {
+    broker.unsigned_abs().into()
+}
+
 /// Puts the metadata on the simulated disk.
 pub(crate) fn on_disk(options: MetadataOptions, disk: &Disk, faults: &Faults) -> MetadataOptions {
-    let (node, faults) = (options.broker_id.unsigned_abs().into(), faults.clone());
+    let (node, faults) = (node_id(options.broker_id), faults.clone());
     let space = move |_: &_| Ok(if faults.has(Fault::FullDisk(node)) { 0 } else { 1 << 40 });
     let (simulated_log, available) = (Some(disk.log.clone()), AvailableSpace::new(space));
     MetadataOptions { simulated_log, available, ..options }
@@ -427,7 +431,7 @@ impl<P: Product> Cluster<P> {
 
     fn note_outdated_copies(&mut self, newest: &Metadata) {
         for (id, broker) in &newest.topology().brokers {
-            let machine = self.machines.get_mut(&id.unsigned_abs().into());
+            let machine = self.machines.get_mut(&node_id(*id));
             if let Some(copy) = machine.and_then(|machine| machine.copy.as_mut())
                 && copy.outdated_at.is_none()
                 && let Some(known) = broker.progress

@@ -14,6 +14,7 @@ use strandline_supervisor::spawn_owned;
 use tokio::time::sleep;
 
 use super::reference::{GROUPS, OFFSETS_TOPIC, Outcome, Reference};
+use crate::cluster::node_id;
 use crate::simulator::faults::{Fault, Faults};
 use crate::simulator::random::{self, millis, one_in, pick};
 use crate::simulator::trace::{self, fail};
@@ -38,7 +39,8 @@ pub(crate) struct Load {
     pub(super) replica: i32,
     mix: Vec<Operation>,
     pause_ms_max: u64,
-    erases_logs: bool,
+    /// `None` if no broker erases the log.
+    erasure_pause_ms_max: Option<u64>,
 }
 
 impl Load {
@@ -54,7 +56,7 @@ impl Load {
                 .flat_map(repeated)
                 .collect(),
             pause_ms_max: pick(&[1_000, 4_000, 4_000, 10_000]),
-            erases_logs: one_in(2),
+            erasure_pause_ms_max: pick(&[None, Some(60_000), Some(3_000), Some(3_000)]),
         }
     }
 
@@ -62,8 +64,8 @@ impl Load {
     pub(super) fn start(&self, metadata: &Metadata) {
         spawn_owned(self.clone().write_steadily(metadata.clone()));
         spawn_owned(self.clone().work(metadata.clone()));
-        if self.erases_logs {
-            spawn_owned(self.clone().erase_logs(metadata.clone()));
+        if let Some(pause_ms_max) = self.erasure_pause_ms_max {
+            spawn_owned(self.clone().erase_logs(metadata.clone(), pause_ms_max));
         }
     }
 
@@ -96,9 +98,9 @@ impl Load {
     }
 
     /// After an erasure, a follower that lacks any entry needs a snapshot.
-    async fn erase_logs(self, metadata: Metadata) {
+    async fn erase_logs(self, metadata: Metadata, pause_ms_max: u64) {
         loop {
-            self.pause(60_000).await;
+            self.pause(pause_ms_max).await;
             trace::count("erased logs", metadata.erase_log().await.is_ok().into());
         }
     }
@@ -143,7 +145,7 @@ impl Load {
         tracing::debug!(?answer, "a proposal has ended");
         match answer {
             Ok(reply) => {
-                trace::event("writes", metadata.broker_id().unsigned_abs().into());
+                trace::event("writes", node_id(metadata.broker_id()));
                 self.reference.lock().note_write(metadata);
                 Outcome::Applied(reply)
             }

@@ -52,6 +52,11 @@ fn random_history() {
         cluster.await_health();
     }
     let mut end = now() + FAULTY_TIME;
+    // That node receives snapshots while it writes its own.
+    if !one_in(3) {
+        let slow = Fault::SlowDisk(random::pick(&cluster.nodes()), random::millis(100..1_000));
+        cluster.inject(slow, FAULTY_TIME / 4);
+    }
     while now() < end && !has_failed() {
         if one_in(200) {
             end += cluster.switch_off_for(random::millis(0..30 * 86_400_000));

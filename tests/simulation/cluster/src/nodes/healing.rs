@@ -17,6 +17,7 @@ use super::ledger::Ledger;
 use super::plan::Place;
 use super::whole_nodes::is_whole;
 use super::{Cluster, HEALING_TIMEOUT};
+use crate::cluster::node_id;
 use crate::simulator::CLIENTS;
 use crate::simulator::process::now;
 use crate::simulator::trace::{fail, has_failed};
@@ -98,7 +99,7 @@ impl Cluster {
             !topology.is_draining(broker)
                 || topology.partitions().all(|(_, it)| !it.replicas.contains(&broker))
         });
-        if self.machines.contains_key(&broker.unsigned_abs().into()) {
+        if self.machines.contains_key(&node_id(broker)) {
             self.drain_or_undo();
             self.product.drained.inspect(|_| fail("the drain cannot be undone"));
         }

@@ -78,6 +78,30 @@ pub(super) struct Commits {
     pub(super) moved: Option<BTreeSet<i64>>,
 }
 
+/// How far any clock has been wrong.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct ClockErrors {
+    behind_ms: i64,
+    pub(super) ahead_ms: i64,
+}
+
+impl ClockErrors {
+    pub(super) fn note(&mut self, error_ms: i64) {
+        self.behind_ms = self.behind_ms.max(-error_ms);
+        self.ahead_ms = self.ahead_ms.max(error_ms);
+    }
+
+    /// A timeout may end early also when a slow clock is corrected.
+    pub(super) fn exist(self) -> bool {
+        self.behind_ms > 0 || self.ahead_ms > 0
+    }
+
+    /// How much too early a broker may have deleted.
+    pub(super) fn early_ms(self) -> i64 {
+        if self.ahead_ms > 0 { CLOCK_ERROR_MAX_MS } else { 0 }
+    }
+}
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Ledger {
     pub(super) partitions: BTreeMap<Place, Partition>,
@@ -87,8 +111,7 @@ pub(super) struct Ledger {
     pub(super) transactional_offsets: BTreeMap<&'static str, usize>,
     /// The transactional id of each transaction whose offsets were acknowledged.
     pub(super) pending_offsets: BTreeMap<usize, &'static str>,
-    /// Whether a clock has been wrong, by which retention and timeouts may have applied early.
-    pub(super) has_had_wrong_clock: bool,
+    pub(super) clock_errors: ClockErrors,
     /// The ends of the batches that were acknowledged since the replicas were last checked.
     pub(super) acknowledged: Vec<(Place, i64)>,
     pub(super) producer_ids: BTreeSet<i64>,
@@ -361,7 +384,7 @@ impl Ledger {
 
     /// The latest time by which a broker may delete.
     fn latest_clock_ms(&self) -> i64 {
-        true_unix_millis() + if self.has_had_wrong_clock { CLOCK_ERROR_MAX_MS } else { 0 }
+        true_unix_millis() + self.clock_errors.early_ms()
     }
 
     /// Lets the log start wherever retention or a deletion may have reached by now, and returns that.

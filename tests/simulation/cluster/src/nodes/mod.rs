@@ -17,6 +17,7 @@ mod lifecycle;
 mod plan;
 mod progress;
 mod recent_copies;
+mod recovery;
 mod replicas;
 mod restore;
 mod scenarios;
@@ -54,7 +55,8 @@ const RANDOM: History = History { name: "nodes", run: random_history };
 /// The random histories, in the proportions that find bugs soonest.
 pub(crate) const MIX: &[History] = {
     let (brief, storage, lifecycle) = (brief::RANDOM, storage::RANDOM, lifecycle::RANDOM);
-    &[brief, storage, brief, lifecycle, brief, RANDOM, brief, storage, brief, traffic::RANDOM]
+    let (recovery, traffic) = (recovery::RANDOM, traffic::RANDOM);
+    &[brief, storage, brief, lifecycle, brief, RANDOM, brief, storage, brief, traffic, recovery]
 };
 
 pub(crate) const HISTORIES: &[History] = &[
@@ -62,6 +64,7 @@ pub(crate) const HISTORIES: &[History] = &[
     brief::RANDOM,
     storage::RANDOM,
     lifecycle::RANDOM,
+    recovery::RANDOM,
     traffic::RANDOM,
     WRONG_CLOCKS,
     VOTER_CHANGE,

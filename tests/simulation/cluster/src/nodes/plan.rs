@@ -68,7 +68,7 @@ pub(super) fn one_of(name: &'static str, values: &[&str]) -> (&'static str, Stri
 }
 
 impl Topic {
-    fn draw(name: &'static str, is_tiered: bool) -> Self {
+    pub(super) fn draw(name: &'static str, is_tiered: bool) -> Self {
         let retention_ms = if name == "short" { pick(&[5_000, 30_000]) } else { WEEK_MS };
         let is_compacted = name == "compacted";
         let mut configs = vec![

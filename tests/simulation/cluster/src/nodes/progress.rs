@@ -16,6 +16,7 @@ use strandline_transport::NodeId;
 
 use super::Cluster;
 use super::plan::{Place, Plan};
+use crate::cluster::node_id;
 use crate::cluster::progress::{PROGRESS_TIMEOUT, healthy_majorities};
 use crate::simulator::process::now;
 use crate::simulator::trace::fail;
@@ -94,7 +95,7 @@ impl Progress {
                 *elected = now;
             }
             for nodes in &majorities {
-                let is_healthy = |id: &i32| nodes.contains(&id.unsigned_abs().into());
+                let is_healthy = |id: &i32| nodes.contains(&node_id(*id));
                 if registered.replicas.iter().copied().filter(is_healthy).count() < plan.min_isr
                     || !registered.complete_replicas().any(|id| is_healthy(&id))
                 {

@@ -11,7 +11,7 @@ use super::progress::registration;
 use super::scenarios::{UNTIL_HEALED, healthy, id, leading_follower, seconds, steady_plan};
 use super::whole_nodes::is_whole;
 use super::{Cluster, found};
-use crate::cluster::Settings;
+use crate::cluster::{Settings, node_id};
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
 use crate::simulator::random::millis;
@@ -41,7 +41,7 @@ fn recent_copy() {
         let topology = cluster.newest().unwrap().topology();
         let replicas = &registration(&topology, ("events", 0)).unwrap().replicas;
         let next = replicas.iter().find(|replica| **replica != id(leader)).unwrap();
-        lose_last_write(&mut cluster, next.unsigned_abs().into());
+        lose_last_write(&mut cluster, node_id(*next));
         cluster.inject(Fault::PowerCut(leader), seconds(10));
         cluster.run_for(seconds(30));
     }

@@ -12,7 +12,7 @@ use strandline_transport::NodeId;
 use super::Cluster;
 use super::insight::topic_partition;
 use super::progress::registration;
-use crate::cluster::Machine;
+use crate::cluster::{Machine, node_id};
 use crate::simulator::trace::{self, fail};
 
 #[derive(Default)]
@@ -34,10 +34,6 @@ struct Committed {
     end: i64,
     /// The leader epoch of the record before `end`, if it is known.
     epoch: Option<i32>,
-}
-
-pub(super) fn node_id(broker: i32) -> NodeId {
-    broker.unsigned_abs().into()
 }
 
 impl Replicas {
@@ -106,6 +102,10 @@ impl Replicas {
         for (tp, is) in newest.partitions() {
             let was = former.as_ref().and_then(|it| it.partition(&tp.topic_id, tp.partition));
             let problem = invalidity(&newest, is).or_else(|| wrong_change(was?, is));
+            // The ledger checks that it has kept what clients have seen.
+            if was.is_some_and(|was| was.unclean_epoch != is.unclean_epoch) {
+                self.committed.remove(&tp);
+            }
             if let Some(problem) = problem {
                 fail(format_args!("{problem}: {is:?}, after {was:?}"));
             }
@@ -186,13 +186,15 @@ fn wrong_change(was: &PartitionRegistration, is: &PartitionRegistration) -> Opti
     let has_new_leader =
         is.leader >= 0 && (is.leader, is.incarnation) != (was.leader, was.incarnation);
     let is_next = is.partition_epoch == was.partition_epoch + 1;
+    let may_lead = was.complete_replicas().any(|id| id == is.leader)
+        || (is.unclean_epoch == is.leader_epoch && was.leader < 0);
     if is.leader_epoch < was.leader_epoch || is.partition_epoch < was.partition_epoch {
         Some("I10: an epoch goes back")
     } else if has_new_leader && is.leader_epoch == was.leader_epoch {
         Some("I2: a new leader keeps the epoch")
     } else if is.isr != was.isr && is.partition_epoch == was.partition_epoch {
         Some("a new ISR keeps the partition epoch")
-    } else if has_new_leader && is_next && !was.complete_replicas().any(|id| id == is.leader) {
+    } else if has_new_leader && is_next && !may_lead {
         Some("I9: the new leader was neither in sync nor eligible")
     } else {
         None

@@ -12,7 +12,7 @@ use super::plan::Plan;
 use super::progress::{registration, write_timeout};
 use super::whole_nodes::is_whole;
 use super::{Cluster, found};
-use crate::cluster::Settings;
+use crate::cluster::{Settings, node_id};
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
 use crate::simulator::random::pick;
@@ -62,7 +62,7 @@ pub(super) fn id(node: NodeId) -> i32 {
 impl Cluster {
     pub(super) fn first_leader(&self) -> NodeId {
         let topology = self.newest().unwrap().topology();
-        registration(&topology, ("events", 0)).unwrap().leader.unsigned_abs().into()
+        node_id(registration(&topology, ("events", 0)).unwrap().leader)
     }
 
     /// Asks until `ask` returns true.
@@ -185,10 +185,10 @@ fn cut_leader() {
     let mut partitions =
         places.into_iter().filter_map(|place| Some((place, registration(&topology, place)?)));
     let (place, former) = partitions.find(|(_, it)| !it.replicas.contains(&controller)).unwrap();
-    let leader = former.leader.unsigned_abs().into();
+    let leader = node_id(former.leader);
     for follower in former.replicas.iter().filter(|id| **id != former.leader) {
-        cluster.inject(Fault::Cut(leader, follower.unsigned_abs().into()), UNTIL_HEALED);
-        cluster.inject(Fault::Cut(follower.unsigned_abs().into(), leader), UNTIL_HEALED);
+        cluster.inject(Fault::Cut(leader, node_id(*follower)), UNTIL_HEALED);
+        cluster.inject(Fault::Cut(node_id(*follower), leader), UNTIL_HEALED);
     }
     let timeout = write_timeout(&cluster.product.clients.plan);
     cluster.await_topology("its followers take over", timeout, |topology| {

@@ -10,7 +10,7 @@ use strandline_transport::NodeId;
 use super::Cluster;
 use super::plan::Place;
 use super::progress::{registration, write_timeout};
-use super::replicas::node_id;
+use crate::cluster::node_id;
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
 use crate::simulator::random::{millis, pick};
@@ -68,7 +68,7 @@ impl HealthWatch {
 
     fn note_live_brokers(&mut self, cluster: &Cluster) {
         let Some(topology) = cluster.newest().map(|newest| newest.topology()) else { return };
-        let live = topology.live_brokers().map(|it| NodeId::from(it.broker_id.unsigned_abs()));
+        let live = topology.live_brokers().map(|it| node_id(it.broker_id));
         let since = |node| (node, self.live_since.get(&node).copied().unwrap_or_else(now));
         self.live_since = live.map(since).collect();
     }
@@ -133,7 +133,7 @@ impl Cluster {
     fn is_cut_without(&self, place: Place, node: NodeId) -> bool {
         let Some(topology) = self.newest().map(|it| it.topology()) else { return false };
         let isr = registration(&topology, place).into_iter().flat_map(|it| it.isr.iter());
-        let isr: Vec<NodeId> = isr.map(|id| id.unsigned_abs().into()).collect();
+        let isr: Vec<NodeId> = isr.map(|id| node_id(*id)).collect();
         !isr.contains(&node)
             && isr.iter().any(|a| isr.iter().any(|b| !self.faults().has_healthy_link(*a, *b)))
     }

@@ -20,7 +20,6 @@ use super::storage::Storage;
 use super::truth::HealthWatch;
 use super::{Cluster, broker, images};
 use crate::cluster::{Loss, Product};
-use crate::simulator::faults::Fault;
 use crate::simulator::process::End;
 use crate::simulator::random::{self, one_in, pick};
 use crate::simulator::store::Store;
@@ -112,8 +111,10 @@ impl Product for WholeNodes {
         if one_in(10) {
             images::compare(cluster);
         }
-        let is_wrong = |fault| matches!(fault, Fault::WrongClock(..));
-        cluster.product.clients.ledger.lock().has_had_wrong_clock |= cluster.faults().any(is_wrong);
+        for node in cluster.machines.keys() {
+            let error_ms = cluster.faults().clock_error_ms(*node);
+            cluster.product.clients.ledger.lock().clock_errors.note(error_ms);
+        }
         if cluster.voters.is_none()
             || cluster.machines.values().any(|machine| machine.loss.is_some())
         {

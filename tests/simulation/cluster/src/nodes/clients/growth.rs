@@ -12,9 +12,9 @@ use strandline_protocol::{ErrorCode, situation};
 
 use super::producers::Batch;
 use super::{Clients, Session, To, check};
+use crate::cluster::node_id;
 use crate::nodes::insight::topic_partition;
 use crate::nodes::plan::Place;
-use crate::nodes::replicas::node_id;
 use crate::simulator::random;
 use crate::simulator::trace::fail;
 

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::producers::{PRODUCE_VERSION, identify};
 use super::{Clients, To, expect_refusal, refusal};
-use crate::nodes::replicas::node_id;
+use crate::cluster::node_id;
 use crate::simulator::random::{self, pick};
 
 /// How often, and at which interval, a producer checks whether its broker has become the leader.

@@ -11,8 +11,8 @@ use strandline_protocol::messages::offset_for_leader_epoch_request::{
 };
 
 use super::{Clients, Session, To, check, expect_refusal, expect_retriable};
+use crate::cluster::node_id;
 use crate::nodes::plan::{Place, RETENTION_BYTES};
-use crate::nodes::replicas::node_id;
 use crate::simulator::process::true_unix_millis;
 use crate::simulator::random::{self, one_in, pick};
 use crate::simulator::trace::{self, fail};

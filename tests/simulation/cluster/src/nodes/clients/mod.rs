@@ -29,6 +29,7 @@ use strandline_supervisor::spawn_owned;
 use strandline_transport::NodeId;
 use tokio::time::sleep;
 
+pub(super) use self::operator::delete_some_records;
 use self::sockets::{REBALANCE_TIMEOUT, Sockets};
 pub(super) use self::work::Work;
 use super::insight::Insight;

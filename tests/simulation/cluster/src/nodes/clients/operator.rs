@@ -156,6 +156,16 @@ async fn send_reassignment(
     Ok(())
 }
 
+/// A client that ends after one deletion.
+pub(in crate::nodes) async fn delete_some_records(
+    clients: Clients,
+    place: Place,
+) -> Result<(), String> {
+    let session = clients.connect().await;
+    session.persist("DeleteRecords", || delete_records(&clients, &session, place)).await;
+    Ok(())
+}
+
 async fn delete_records(clients: &Clients, session: &Session, place: Place) -> Result<()> {
     let offset = {
         let mut ledger = clients.ledger.lock();

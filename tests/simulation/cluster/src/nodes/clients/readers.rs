@@ -14,9 +14,9 @@ use strandline_reference::{Read, SeenLog};
 
 use super::work::Worker;
 use super::{Clients, Session, To, check, expect_retriable, refusal};
+use crate::cluster::node_id;
 use crate::nodes::ledger::decode;
 use crate::nodes::plan::Place;
-use crate::nodes::replicas::node_id;
 use crate::simulator::random::{self, one_in, pick};
 use crate::simulator::trace::fail;
 

@@ -16,6 +16,7 @@ use strandline_transport::{NodeId, Stream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use crate::cluster::node_id;
 use crate::simulator::network::Network;
 use crate::simulator::random::{millis, one_in, pick};
 use crate::simulator::trace;
@@ -93,7 +94,7 @@ impl Sockets {
 impl Forwarder for Sockets {
     fn forward(&self, broker: Option<i32>, request: Bytes) -> ForwardedResponse {
         let node = match broker {
-            Some(id) => id.unsigned_abs().into(),
+            Some(id) => node_id(id),
             None => *self.any.lock().get_or_insert_with(|| self.choose()),
         };
         *self.last.lock() = node;

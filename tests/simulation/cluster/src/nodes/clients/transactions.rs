@@ -121,7 +121,7 @@ impl<'a> Producer<'a> {
         tracing::debug!("transaction {number} has failed: {error:#}");
         let mut ledger = self.clients.ledger.lock();
         let may_be_fenced =
-            now() >= began + self.timeout || self.may_be_replaced || ledger.has_had_wrong_clock;
+            now() >= began + self.timeout || self.may_be_replaced || ledger.clock_errors.exist();
         let allowed = if may_be_fenced { &FENCED[..] } else { &[] };
         expect_retriable_or(allowed, format_args!("transaction {number}"), error);
         if ledger.transactions[number] == Transaction::Open {

@@ -53,7 +53,7 @@ impl Owner {
             ..Default::default()
         };
         let node = self.session.coordinator(&group, GROUP).await?;
-        let response = self.session.ask(node, &request, 7).await?;
+        let response = self.session.send(node, &request, 7).await?;
         check(response.error_code)?;
         let mut found = BTreeMap::new();
         for topic in &response.topics {

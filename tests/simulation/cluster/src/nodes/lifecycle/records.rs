@@ -212,7 +212,7 @@ impl Owner {
                 topics,
                 ..Default::default()
             };
-            let response = self.session.ask(leader, &request, 7).await?;
+            let response = self.session.send(leader, &request, 7).await?;
             let found = &response.topics[0].partitions[0];
             check(found.error_code).map(|()| found.offset)
         };
@@ -234,7 +234,7 @@ impl Owner {
                 topics,
                 ..Default::default()
             };
-            let mut response = self.session.ask(leader, &request, pick(&FETCH_VERSIONS)).await?;
+            let mut response = self.session.send(leader, &request, pick(&FETCH_VERSIONS)).await?;
             check(response.error_code)?;
             let found = response.responses.remove(0).partitions.remove(0);
             check(found.error_code)?;

@@ -113,20 +113,8 @@ impl Session {
         }
     }
 
-    /// Sends a request that changes nothing.
-    pub(super) async fn ask<R: Request>(
-        &self,
-        node: NodeId,
-        request: &R,
-        version: i16,
-    ) -> Result<R::Response> {
-        let socket = self.socket(node).await?;
-        let response = socket.send(request, version).await?;
-        self.sockets.borrow_mut().insert(node, socket);
-        Ok(response)
-    }
-
-    /// Sends a request that has no further effect after its response.
+    /// Sends a request that has no further effect after its response. Without a response, it may
+    /// still take effect.
     pub(super) async fn send<R: Request>(
         &self,
         node: NodeId,
@@ -162,7 +150,7 @@ impl Session {
 
     pub(super) async fn coordinator(&self, key: &str, key_type: i8) -> Result<NodeId> {
         let request = FindCoordinatorRequest { key: key.into(), key_type, ..Default::default() };
-        let response = self.ask(self.world.any_node()?, &request, 3).await?;
+        let response = self.send(self.world.any_node()?, &request, 3).await?;
         check(response.error_code)?;
         Ok(response.node_id.try_into()?)
     }

@@ -170,7 +170,7 @@ impl Owner {
     /// Checks the topics that a broker lists, with their partitions and configs.
     pub(super) async fn compare_listing(&self, node: NodeId) -> Result<()> {
         let request = MetadataRequest { topics: None, ..Default::default() };
-        let listed = self.session.ask(node, &request, 12).await?.topics.into_iter();
+        let listed = self.session.send(node, &request, 12).await?.topics.into_iter();
         let listed =
             listed.map(|it| (it.name.unwrap().to_string(), (it.topic_id, it.partitions.len())));
         let is_own = |name: &str| !self.tenant.is_empty() || name.starts_with(self.prefix);
@@ -185,7 +185,7 @@ impl Owner {
                 configuration_keys: Some(configs.keys().map(|key| (*key).into()).collect()),
             }];
             let request = DescribeConfigsRequest { resources, ..Default::default() };
-            let found = self.session.ask(node, &request, 4).await?.results.remove(0);
+            let found = self.session.send(node, &request, 4).await?.results.remove(0);
             check(found.error_code)?;
             let found = found.configs.iter().map(|it| (&*it.name, it.value.as_deref().unwrap()));
             let found: BTreeMap<&str, &str> = found.collect();

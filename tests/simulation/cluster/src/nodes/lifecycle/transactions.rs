@@ -33,7 +33,7 @@ impl Owner {
                     let node = self.session.coordinator(id, TRANSACTION).await?;
                     self.session.send(node, &request, 5).await?
                 }
-                None => self.session.ask(self.world.any_node()?, &request, 5).await?,
+                None => self.session.send(self.world.any_node()?, &request, 5).await?,
             };
             check(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
         };

@@ -13,9 +13,9 @@ use strandline_log::{Checked, Disk as _, Journal, PartitionLog};
 use strandline_transport::NodeId;
 
 use crate::cluster::Loss;
+use crate::cluster::node_id;
 use crate::nodes::Cluster;
 use crate::nodes::environment::JOURNAL_DIR;
-use crate::nodes::replicas::node_id;
 use crate::nodes::whole_nodes::is_whole;
 use crate::simulator::process::now;
 use crate::simulator::random::{self, one_in, pick};

@@ -52,9 +52,6 @@ pub(super) struct Storage {
     is_failing: bool,
     /// The bucket of `replication.store.url`.
     carriers: Option<Store>,
-    /// Whether a clock has been far ahead. What its broker has dated then does not age: points and
-    /// trash, and also the active segment of a log, which is therefore not sealed.
-    has_future_times: bool,
     points: Points,
     objects: DamagedObjects,
     blocks: Blocks,
@@ -75,8 +72,6 @@ impl Storage {
     pub(super) fn check(cluster: &mut Cluster) {
         let Some(mix) = cluster.product.storage.mix else { return };
         let mut this = std::mem::take(&mut cluster.product.storage);
-        this.has_future_times |=
-            cluster.faults().any(|it| matches!(it, Fault::WrongClock(_, 60_000..)));
         let changes = cluster.product.store.objects.take_changes();
         this.points.check(cluster, mix, &changes);
         this.objects.check(cluster, &changes);
@@ -123,7 +118,7 @@ fn random_history() {
     let is_compacted = cluster.product.clients.plan.topics.iter().any(|it| it.is_compacted);
     let may_pause =
         is_compacted && (mix.damages_objects() || mix.spoils_writes || mix.garbles_reads);
-    if one_in(3) && !may_pause && !cluster.product.storage.has_future_times {
+    if one_in(3) && !may_pause {
         cluster.start_clients();
         cluster.finish();
     }

@@ -13,11 +13,11 @@ use strandline_tiering::{Keys, ParsedKey, SegmentEntry, is_same_life};
 use strandline_transport::NodeId;
 
 use super::mix::Mix;
+use crate::cluster::node_id;
 use crate::nodes::Cluster;
 use crate::nodes::insight::topic_partition;
 use crate::nodes::plan::Place;
 use crate::nodes::progress::registration;
-use crate::nodes::replicas::node_id;
 use crate::nodes::whole_nodes::is_whole;
 use crate::simulator::random::{self, one_in, pick};
 use crate::simulator::store::{Change, Harm};

@@ -16,7 +16,6 @@ use strandline_tiering::Keys;
 use super::contents::{Contents, Stored, alone};
 use super::manifest::Manifest;
 use super::mix::Mix;
-use crate::cluster::CLOCK_ERROR_MAX_MS;
 use crate::nodes::Cluster;
 use crate::nodes::insight::topic_partition;
 use crate::nodes::ledger::Ledger;
@@ -215,8 +214,7 @@ impl Points {
     fn check_expiry(&mut self, cluster: &Cluster, mix: Mix, key: &Path) {
         let Some(at) = self.kept.iter().position(|point| point.key == *key) else { return };
         self.kept.remove(at);
-        let has_had_wrong_clock = cluster.product.clients.ledger.lock().has_had_wrong_clock;
-        let early_ms = if has_had_wrong_clock { CLOCK_ERROR_MAX_MS } else { 0 };
+        let early_ms = cluster.product.clients.ledger.lock().clock_errors.early_ms();
         let oldest_ms = true_unix_millis() + early_ms - mix.trash_retention.as_millis() as i64;
         if self.kept[at..].iter().all(|later| later.label_ms > oldest_ms) {
             fail(format_args!("the restore point {key} is deleted too early"));

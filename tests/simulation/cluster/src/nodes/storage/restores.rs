@@ -57,7 +57,7 @@ impl Cluster {
             .storage
             .points
             .end_at(place, asked.saturating_sub(Duration::from_secs(age_seconds)))?;
-        (!clients.ledger.lock().has_had_wrong_clock).then_some((place, end))
+        (!clients.ledger.lock().clock_errors.exist()).then_some((place, end))
     }
 
     /// Also waits for the last requests to the bucket, and undoes the damage to it.
@@ -111,9 +111,8 @@ impl Cluster {
         let Some(restored) = self.run_restore(Some(point.label_ms)) else { return };
         let Ledgers { owed, latest } = point.ledgers.as_ref().unwrap();
         let mut ledger = self.product.clients.ledger.lock();
-        let has_had_wrong_clock = ledger.has_had_wrong_clock;
-        ledger.clone_from(latest);
-        ledger.has_had_wrong_clock = has_had_wrong_clock;
+        let present = std::mem::replace(&mut *ledger, Ledger::clone(latest));
+        (ledger.clock_errors, ledger.producer_ids) = (present.clock_errors, present.producer_ids);
         ledger.end_clients();
         drop(ledger);
         self.resume_from(point, owed, &restored);

@@ -43,15 +43,14 @@ impl Cluster {
             topology.partitions().all(|(_, partition)| is_whole(partition))
         });
         self.await_work(HEALING_TIMEOUT + 3 * SCRUB_INTERVAL, Self::unrepaired);
-        let has_future_times = self.product.storage.has_future_times;
-        if !has_future_times {
-            self.await_uploads();
-        }
+        self.await_uploads();
         self.stop_clients();
         self.await_intact_point();
         let mut storage = std::mem::take(&mut self.product.storage);
         storage.objects.recover_all(self);
         self.product.storage = storage;
+        // Points and trash that a fast clock has dated do not age within a history.
+        let has_future_times = self.product.clients.ledger.lock().clock_errors.ahead_ms >= 60_000;
         if mix.collects() && !has_future_times && one_in(2) {
             self.await_collection();
         }
