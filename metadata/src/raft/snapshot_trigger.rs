@@ -86,7 +86,9 @@ impl SnapshotTrigger {
 
     /// Whether the log is about to become shorter because of the last snapshot. Another one now would find no space.
     fn is_purge_pending(&self) -> bool {
-        snapshot_index(&self.snapshots) > self.log.purged().unwrap_or(0) + self.log_tail
+        let (purged, covered) = (self.log.purged().unwrap_or(0), snapshot_index(&self.snapshots));
+        debug_assert!(covered >= purged, "entries {covered} to {purged} are in no snapshot or log");
+        covered > purged + self.log_tail
     }
 
     fn snapshot_bytes(&self) -> u64 {

@@ -187,6 +187,10 @@ impl PartitionRecovery {
         let used_end =
             partition.topic().config().active_link().is_none().then_some(asked.committed_end);
         let mut recovered = completion.extend(stored, used_end).await?;
+        debug_assert!(
+            recovered.lost.iter().all(|lost| lost.start >= stored.start()),
+            "deleted or tiered records count as lost: {recovered:?}"
+        );
         if used_end.is_some() {
             let positions =
                 self.options.metadata.tables().group_positions(&partition.topic_partition());

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::plan::{Plan, Topic};
+use super::plan::{Plan, Topic, one_of, override_with};
 use super::whole_nodes::WholeNodes;
 use super::{Cluster, HEALING_TIMEOUT};
 use crate::cluster::Settings;
@@ -18,6 +18,9 @@ pub(super) const RANDOM: History = History { name: "brief", run };
 
 const FAULTY_TIME: Duration = Duration::from_secs(40);
 
+/// Of the store. Retention runs several times meanwhile.
+const OUTAGE_TIME: Duration = Duration::from_secs(8);
+
 /// These histories neither restore nor skip time, and so can have topics that others cannot.
 fn draw_plan() -> Plan {
     let mut plan =
@@ -26,15 +29,17 @@ fn draw_plan() -> Plan {
     if one_in(3) {
         plan.topics.push(Topic::limited_by_size());
     }
-    let configs = plan.topics.iter_mut().flat_map(|topic| &mut topic.configs);
-    for (name, value) in configs {
-        match *name {
-            "cleanup.policy" if one_in(2) => *value = "compact,delete".to_owned(),
-            "segment.ms" | "delete.retention.ms" if one_in(2) => *value = "1000".to_owned(),
-            "min.cleanable.dirty.ratio" if one_in(2) => *value = "0.01".to_owned(),
-            _ => {}
-        }
+    if one_in(2) {
+        plan.topics.retain(|topic| !topic.is_compacted);
+        plan.topics.push(Topic::compacted_at_once());
     }
+    override_with(
+        &mut plan.settings,
+        vec![
+            one_of("log.retention.check.interval.ms", &["1000", "2000"]),
+            one_of("log.cleaner.backoff.ms", &["1000", "2000"]),
+        ],
+    );
     plan
 }
 
@@ -55,8 +60,13 @@ fn run() {
     // Groups and transactions need calm moments to get anywhere.
     for _ in 0..2 {
         cluster.run_for(millis(0..8_000));
+        if one_in(3) {
+            for node in cluster.nodes() {
+                cluster.inject(Fault::FailingStore(node, 100), OUTAGE_TIME);
+            }
+        }
         // One broker misses so much that the others compact and delete what it lacks.
-        if one_in(5) {
+        if one_in(4) {
             cluster.inject(Fault::Kill(pick(&cluster.nodes())), FAULTY_TIME / 2);
             cluster.run_for(FAULTY_TIME / 2);
         } else {

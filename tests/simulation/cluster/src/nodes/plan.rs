@@ -8,7 +8,7 @@ use strandline_transport::NodeId;
 use crate::cluster;
 use crate::cluster::disk::Disk;
 use crate::simulator::link::address;
-use crate::simulator::random::{self, one_in, pick};
+use crate::simulator::random::{one_in, pick};
 
 /// A topic and one of its partitions.
 pub(super) type Place = (&'static str, i32);
@@ -23,7 +23,7 @@ pub(super) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const LOCK_DURATION: Duration = Duration::from_secs(8);
 pub(super) const DELIVERIES_MAX: i16 = 10;
 
-pub(super) const RETENTION_BYTES: usize = 10_000;
+pub(super) const RETENTION_BYTES: usize = 3_000;
 
 #[derive(Debug, Clone)]
 pub(super) struct Topic {
@@ -55,6 +55,8 @@ pub(super) struct Plan {
     pub(super) has_operator: bool,
     /// Whether the share group without order has a dead-letter queue.
     pub(super) has_dead_letters: bool,
+    /// Whether its members answer at once, and so seldom hold a record.
+    pub(super) has_prompt_workers: bool,
     /// Whether a client adds partitions to a topic of its own. The clients must not start twice then.
     pub(super) has_growing_topic: bool,
     /// The longest pause of a client between two operations.
@@ -65,6 +67,14 @@ pub(super) struct Plan {
 
 pub(super) fn one_of(name: &'static str, values: &[&str]) -> (&'static str, String) {
     (name, pick(values).to_owned())
+}
+
+pub(super) fn override_with(
+    values: &mut Vec<(&'static str, String)>,
+    new: Vec<(&'static str, String)>,
+) {
+    values.retain(|(name, _)| new.iter().all(|(other, _)| other != name));
+    values.extend(new);
 }
 
 impl Topic {
@@ -86,19 +96,29 @@ impl Topic {
                 one_of("delete.retention.ms", &["1000", "20000", "86400000"]),
             ]);
         }
-        let partitions = random::range(1..=if name == "events" { 3 } else { 2 });
+        let partitions = pick(if name == "events" { &[1, 2, 3, 3] } else { &[1, 2] });
         Self { name, partitions, retention_ms, is_compacted, configs }
     }
 
     /// Its retention goes by size, so the ledger lets any record expire.
     pub(super) fn limited_by_size() -> Self {
         let mut topic =
-            Self { partitions: 1, retention_ms: -WEEK_MS, ..Self::draw("sized", !one_in(4)) };
-        topic.configs.retain(|(name, _)| *name != "segment.ms");
-        topic.configs.extend([
+            Self { partitions: 1, retention_ms: -WEEK_MS, ..Self::draw("sized", !one_in(6)) };
+        let limit = ("retention.bytes", RETENTION_BYTES.to_string());
+        override_with(&mut topic.configs, vec![one_of("segment.ms", &["1000", "3000"]), limit]);
+        topic
+    }
+
+    /// Its records are compacted within seconds, and so are its tombstones.
+    pub(super) fn compacted_at_once() -> Self {
+        let mut topic = Self::draw("compacted", one_in(3));
+        let configs = vec![
+            one_of("cleanup.policy", &["compact", "compact,delete", "compact,delete"]),
             one_of("segment.ms", &["1000", "3000"]),
-            ("retention.bytes", RETENTION_BYTES.to_string()),
-        ]);
+            one_of("delete.retention.ms", &["1000"]),
+            one_of("min.cleanable.dirty.ratio", &["0.01"]),
+        ];
+        override_with(&mut topic.configs, configs);
         topic
     }
 
@@ -169,6 +189,7 @@ impl Plan {
             has_zones: false,
             has_operator: one_in(2),
             has_dead_letters: one_in(2),
+            has_prompt_workers: one_in(2),
             has_growing_topic: false,
             pause_ms_max: pick(&[700, 2_000, 2_000, 4_000]),
             journal_file_bytes: pick(&[256 << 10, 1 << 20, 4 << 20]),
@@ -176,10 +197,11 @@ impl Plan {
         }
     }
 
-    /// Whether the compacted topic allows deletions of records.
-    pub(super) fn deletes_compacted(&self) -> bool {
+    /// The partitions in which an operator deletes records.
+    pub(super) fn deletable_places(&self) -> Vec<Place> {
         let policy = ("cleanup.policy", "compact,delete".to_owned());
-        self.topics.iter().any(|topic| topic.configs.contains(&policy))
+        let is_deletable = |it: &&Topic| it.name == "plain" || it.configs.contains(&policy);
+        self.topics.iter().filter(is_deletable).flat_map(Topic::places).collect()
     }
 
     pub(super) fn places(&self) -> Vec<Place> {

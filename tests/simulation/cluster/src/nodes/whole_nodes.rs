@@ -47,7 +47,7 @@ pub(crate) struct WholeNodes {
 impl WholeNodes {
     pub(super) fn new(simulator: &mut Simulator, plan: Plan) -> Self {
         let ordered_group = OrderedGroup::draw(&plan.places()).filter(|_| !plan.is_quiet);
-        let has_share_group = !plan.is_quiet && one_in(2);
+        let has_share_group = !plan.is_quiet && !one_in(3);
         let clients = Clients {
             ledger: Arc::new(Mutex::new(Ledger::new(&plan))),
             plan: Arc::new(plan),

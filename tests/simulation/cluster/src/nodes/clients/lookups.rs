@@ -1,7 +1,7 @@
 //! A client that asks for offsets: the first and the latest, by time, and of leader epochs. It names
 //! the newest leader epoch, so no deposed leader may answer, and no answer may be outdated.
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result};
 use strandline_client::{EARLIEST, Isolation, LATEST};
 use strandline_protocol::messages::OffsetForLeaderEpochRequest;
 use strandline_protocol::messages::list_offsets_request::ListOffsetsPartition;
@@ -12,13 +12,10 @@ use strandline_protocol::messages::offset_for_leader_epoch_request::{
 
 use super::{Clients, Session, To, check, expect_refusal, expect_retriable};
 use crate::cluster::node_id;
-use crate::nodes::plan::{Place, RETENTION_BYTES};
+use crate::nodes::plan::Place;
 use crate::simulator::process::true_unix_millis;
-use crate::simulator::random::{self, one_in, pick};
+use crate::simulator::random::{self, pick};
 use crate::simulator::trace::{self, fail};
-
-/// What a leader may have counted beyond its high watermark.
-const UNCOMMITTED_BYTES_MAX: usize = 4_000;
 
 struct Lookup<'a> {
     clients: &'a Clients,
@@ -49,7 +46,6 @@ pub(super) async fn look_up(clients: Clients) {
         let lookup =
             Lookup { clients: &clients, session: &session, place, leader, epoch, start, end };
         let result = match random::range(0..4) {
-            _ if place.0 == "sized" && one_in(2) => lookup.size().await,
             0 => lookup.ends().await,
             1 => lookup.end_of_epoch().await,
             _ => lookup.by_time().await,
@@ -83,27 +79,6 @@ impl Lookup<'_> {
         if epoch > 0 {
             let outdated = self.list(LATEST, epoch - 1).await;
             expect_refusal(format_args!("a former leader epoch of {place:?}"), &outdated);
-        }
-        Ok(())
-    }
-
-    /// Retention by size keeps at least its limit.
-    async fn size(&self) -> Result<()> {
-        let start = self.list(EARLIEST, self.epoch).await?.offset;
-        let (end, mut next, mut bytes) = (self.list(LATEST, self.epoch).await?.offset, start, 0);
-        while start > 0 && next < end && bytes < RETENTION_BYTES {
-            let fetched =
-                self.session.fetch(self.leader, self.place, next, Isolation::ReadUncommitted).await;
-            // Retention has run again meanwhile.
-            let fetched = fetched.map_err(|error| anyhow!("{error:#}"))?;
-            bytes += fetched.records.len();
-            next = self.clients.ledger.lock().check_fetch(self.place, next, &fetched, false);
-        }
-        if start > 0 && bytes + UNCOMMITTED_BYTES_MAX < RETENTION_BYTES {
-            fail(format_args!(
-                "retention has left {bytes} bytes in {start}..{end} of {:?}",
-                self.place
-            ));
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ mod operator;
 pub(super) mod producers;
 pub(super) mod readers;
 mod shares;
+mod sizes;
 pub(super) mod sockets;
 mod tailer;
 mod transactions;
@@ -82,10 +83,14 @@ impl Clients {
         if self.plan.has_growing_topic {
             spawn_owned(growth::grow(self.clone()));
         }
+        if self.plan.places().contains(&sizes::PLACE) {
+            spawn_owned(sizes::watch_retention(self.clone()));
+        }
+        spawn_owned(producers::use_up_ids(self.clone()));
         spawn_owned(lookups::look_up(self.clone()));
         spawn_owned(tailer::tail(self.clone()));
         classic::start(&self, some(3).end);
-        modern::start(&self, some(3).end);
+        modern::start(&self, random::pick(&[0, 1, 2, 3, 3]));
         spawn_owned(offsets::audit(self.clone()));
         spawn_owned(offsets::commit_steadily(self.clone()));
         if self.has_share_group {
@@ -96,6 +101,9 @@ impl Clients {
         }
         if self.plan.has_operator {
             spawn_owned(operator::operate(self.clone()));
+            if !self.plan.deletable_places().is_empty() && !random::one_in(4) {
+                spawn_owned(operator::delete_often(self.clone()));
+            }
         }
         std::future::pending().await
     }

@@ -59,7 +59,7 @@ async fn run(clients: Clients, owners: Owners) {
     loop {
         let own = Membership { group: GROUP, id: random::uuid().to_string(), ..Default::default() };
         let (clients, session, owners) = (&clients, &session, &owners);
-        let revocation_time = pick(&[Duration::ZERO, SESSION_TIMEOUT * 3 / 4]);
+        let revocation_time = SESSION_TIMEOUT * pick(&[0, 3, 3]) / 4;
         let (topic_id, heard) = (Uuid::ZERO, Duration::ZERO);
         let (mut member, mut result) = (
             Member {
@@ -74,7 +74,7 @@ async fn run(clients: Clients, owners: Owners) {
             },
             Ok(()),
         );
-        while result.is_ok() && !clients.misbehaves(30) {
+        while result.is_ok() && !clients.misbehaves(20) {
             result = member.poll().await.inspect(|()| worker.finish());
         }
         if let Err(error) = result {
@@ -87,6 +87,8 @@ async fn run(clients: Clients, owners: Owners) {
             member.own.epoch = -1;
             drop(member.send_heartbeat().await);
         }
+        // The others take its partitions meanwhile, and then have to give some back.
+        sleep(millis(0..4_000)).await;
     }
 }
 

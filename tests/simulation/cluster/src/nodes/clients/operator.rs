@@ -98,11 +98,9 @@ pub(super) async fn operate(clients: Clients) {
     loop {
         sleep(millis(0..6 * clients.plan.pause_ms_max)).await;
         clients.pause_writer().await;
-        let result = match pick(&clients.plan.places()) {
-            place @ ("plain", _) if one_in(2) => delete_records(&clients, &session, place).await,
-            place @ ("compacted", _) if clients.plan.deletes_compacted() && one_in(2) => {
-                delete_records(&clients, &session, place).await
-            }
+        // The groups read the first partition.
+        let places = clients.plan.places();
+        let result = match pick(&[places[0], pick(&places), pick(&places)]) {
             place if one_in(2) => change_leader(&clients, &session, place).await,
             place => reassign(&clients, &session, place).await,
         };
@@ -124,7 +122,7 @@ async fn reassign(clients: &Clients, session: &Session, place: Place) -> Result<
 async fn change_leader(clients: &Clients, session: &Session, place: Place) -> Result<()> {
     let registered = clients.insight.registration(place).filter(|it| it.reassignment.is_none());
     let Some(mut replicas) = registered.map(|it| it.replicas.to_vec()) else { return Ok(()) };
-    for _ in 0..random::range(1..=2) {
+    for _ in 0..pick(&[1, 2, 2]) {
         replicas.swap(0, 1);
         send_reassignment(session, place, Some(replicas.clone())).await?;
         let partitions = vec![TopicPartitions { topic: place.0.into(), partitions: vec![place.1] }];
@@ -134,6 +132,7 @@ async fn change_leader(clients: &Clients, session: &Session, place: Place) -> Re
             timeout_ms: TIMEOUT_MS,
         };
         check(session.send(To::Any, &request, 2).await?.error_code)?;
+        sleep(millis(0..4_000)).await;
         clients.pause_writer().await;
     }
     Ok(())
@@ -156,6 +155,17 @@ async fn send_reassignment(
     Ok(())
 }
 
+pub(super) async fn delete_often(clients: Clients) {
+    let (session, places) = (clients.connect().await, clients.plan.deletable_places());
+    loop {
+        sleep(millis(0..10 * clients.plan.pause_ms_max)).await;
+        clients.pause_writer().await;
+        if let Err(error) = delete_records(&clients, &session, pick(&places)).await {
+            session.recover(&error).await;
+        }
+    }
+}
+
 /// A client that ends after one deletion.
 pub(in crate::nodes) async fn delete_some_records(
     clients: Clients,
@@ -170,7 +180,9 @@ async fn delete_records(clients: &Clients, session: &Session, place: Place) -> R
     let offset = {
         let mut ledger = clients.ledger.lock();
         let partition = ledger.partition(place);
-        let offset = random::range(partition.log.start..=partition.log.end());
+        // The newest records are neither compacted nor uploaded yet.
+        let (start, end) = (partition.log.start, partition.log.end());
+        let offset = random::range(pick(&[start, start.max(end - 10)])..=end);
         partition.deleted_max = partition.deleted_max.max(offset);
         offset
     };

@@ -9,6 +9,8 @@ use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use futures::future::join_all;
 use strandline_client::{ACKS_ALL, ACKS_LEADER};
+use strandline_metadata::Reply;
+use strandline_metadata::records::AllocateProducerIds;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::codec::{Records, StrBytes};
 use strandline_protocol::compression::Codec;
@@ -17,7 +19,7 @@ use strandline_protocol::messages::{InitProducerIdRequest, ProduceRequest};
 use strandline_protocol::record_batch::RecordBatchBuilder;
 use strandline_reference::Record;
 use strandline_replica::Partition;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::{
     Clients, Session, To, check, expect_refusal, expect_retriable, final_refusal, refusal,
@@ -25,7 +27,7 @@ use super::{
 use crate::nodes::plan::Place;
 use crate::simulator::faults::Fault;
 use crate::simulator::process::{now, true_unix_millis};
-use crate::simulator::random::{self, pick};
+use crate::simulator::random::{self, millis, pick};
 use crate::simulator::trace::fail;
 
 pub(in crate::nodes) const INIT_VERSION: i16 = 5;
@@ -159,10 +161,30 @@ pub(super) async fn identify(clients: &Clients, session: &Session) -> Identity {
         check(response.error_code).map(|()| (response.producer_id, response.producer_epoch))
     };
     let identity = session.persist("InitProducerId", attempt).await;
-    if !clients.ledger.lock().producer_ids.insert(identity.0) {
-        fail(format_args!("producer id {} is handed out again", identity.0));
-    }
+    note_id(clients, identity.0);
     identity
+}
+
+fn note_id(clients: &Clients, id: i64) {
+    if !clients.ledger.lock().producer_ids.insert(id) {
+        fail(format_args!("producer id {id} is handed out again"));
+    }
+}
+
+/// Takes ids from the metadata, as a broker does that has handed out its thousand.
+pub(super) async fn use_up_ids(clients: Clients) {
+    loop {
+        sleep(millis(0..4_000)).await;
+        clients.pause_writer().await;
+        let Some(metadata) = clients.insight.metadata(pick(&clients.brokers.lock())) else {
+            continue;
+        };
+        let (broker_id, incarnation) = (metadata.broker_id(), metadata.incarnation());
+        let allocation = metadata.propose(AllocateProducerIds { broker_id, incarnation, count: 1 });
+        if let Ok(Ok(Reply::ProducerIds { first, .. })) = timeout(POLL_INTERVAL, allocation).await {
+            note_id(&clients, first);
+        }
+    }
 }
 
 /// Writes one batch at a time, and tells the checks of progress how long it waits.

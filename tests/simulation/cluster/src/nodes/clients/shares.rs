@@ -150,8 +150,8 @@ impl Member<'_> {
 
     async fn poll(&mut self) -> Result<()> {
         // An ordered fetch has one record of each key, and records that fail come one at a time.
-        let is_hurried =
-            self.answers.iter().any(|(_, count, _)| self.ordered.is_some() || *count > 2);
+        let is_prompt = self.ordered.is_some() || self.clients.plan.has_prompt_workers;
+        let is_hurried = self.answers.iter().any(|(_, count, _)| is_prompt || *count > 2);
         if !is_hurried || one_in(10) {
             self.clients.pause().await;
             self.heartbeat().await?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::nodes::plan::{Plan, Topic, one_of};
+use crate::nodes::plan::{Plan, Topic, one_of, override_with};
 use crate::simulator::random::{one_in, pick};
 
 /// Each object is verified once in this time, and each file of a journal twice.
@@ -114,9 +114,4 @@ impl Mix {
         }
         override_with(&mut topic.configs, configs);
     }
-}
-
-fn override_with(values: &mut Vec<(&'static str, String)>, new: Vec<(&'static str, String)>) {
-    values.retain(|(name, _)| new.iter().all(|(other, _)| other != name));
-    values.extend(new);
 }
