@@ -281,11 +281,9 @@ impl Sweeper {
         if footer.end_offset > manifest.tiered_end_offset {
             return Ok(Some(KeepReason::Ahead { base_offset }));
         }
-        let is_needless = if is_compacted {
-            self.has_sources(manifest, &footer).await?
-        } else {
-            self.is_stored_elsewhere(manifest, key, &footer).await?
-        };
+        // The object of a repair names a source too, which another repair may have replaced.
+        let is_needless = (is_compacted && self.has_sources(manifest, &footer).await?)
+            || self.is_stored_elsewhere(manifest, key, &footer).await?;
         Ok((!is_needless).then_some(KeepReason::OnlyCopy))
     }
 

@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::TryStreamExt as _;
@@ -123,6 +124,24 @@ async fn a_lost_page_and_one_of_its_objects_need_a_replica_only_for_that_object(
     assert_eq!(repair(&fixture, &log, 0..0).await, Repaired { objects: 0, offsets: 0, left: 1 });
     assert_eq!(repair(&fixture, &log, entry.base_offset..entry.end_offset).await.left, 0);
     assert_whole(&fixture, &log).await;
+}
+
+#[tokio::test]
+async fn the_object_of_a_repair_that_was_never_committed_is_swept() {
+    let log = TestLog::random(&mut rng(2), 3, WITHOUT_GAPS);
+    let fixture = uploaded(&log, 3).await;
+    fixture.store.delete(&keys(&fixture, ".segment").await[0]).await.unwrap();
+    let former_leader = restarted(&fixture).await;
+    for broker in [&former_leader, &fixture] {
+        assert_eq!(repair(broker, &log, 0..log.end_offset).await.objects, 1);
+    }
+    let orphan = &keys(&former_leader, ".segment").await[0];
+    let bytes = former_leader.store.get(orphan).await.unwrap().bytes().await.unwrap();
+    fixture.store.put(orphan, bytes.into()).await.unwrap();
+    fixture.log.set_leader_epoch(tp(0), 1);
+    fixture.clock.advance(Duration::from_hours(30 * 24));
+    let swept = fixture.tier.sweep(tp(0), 1, None).await.unwrap();
+    assert_eq!((swept.objects, swept.unknown), (1, 0));
 }
 
 #[tokio::test]

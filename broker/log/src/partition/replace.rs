@@ -198,6 +198,10 @@ impl PartitionLog {
             run.end_offset() > copy.end_offset || run.base_offset.max(start) < copy.base_offset
         };
         inner.open_runs.retain(is_left);
+        debug_assert!(
+            inner.open_runs.first().is_none_or(|run| run.end_offset() > copy.end_offset),
+            "a run of the open file lies below a sealed copy"
+        );
         Some(copy)
     }
 }

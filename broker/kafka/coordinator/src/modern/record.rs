@@ -34,7 +34,15 @@ impl ModernGroup {
         let (mut members, mut removed_members) = (Vec::new(), Vec::new());
         for id in changed {
             match self.members.get(&id) {
-                Some(member) => members.push(member_record(member)),
+                Some(changed) => {
+                    let record = member_record(changed);
+                    debug_assert_eq!(
+                        member(&record),
+                        *changed,
+                        "the next coordinator would differ"
+                    );
+                    members.push(record);
+                }
                 None => removed_members.push(id),
             }
         }

@@ -18,6 +18,8 @@ pub(super) const RANDOM: History = History { name: "brief", run };
 
 const FAULTY_TIME: Duration = Duration::from_secs(40);
 
+const CRASHING_TIME: Duration = Duration::from_secs(5);
+
 /// Of the store. Retention runs several times meanwhile.
 const OUTAGE_TIME: Duration = Duration::from_secs(8);
 
@@ -29,7 +31,7 @@ fn draw_plan() -> Plan {
     if one_in(3) {
         plan.topics.push(Topic::limited_by_size());
     }
-    if one_in(2) {
+    if !one_in(3) {
         plan.topics.retain(|topic| !topic.is_compacted);
         plan.topics.push(Topic::compacted_at_once());
     }
@@ -65,6 +67,9 @@ fn run() {
                 cluster.inject(Fault::FailingStore(node, 100), OUTAGE_TIME);
             }
         }
+        if one_in(3) {
+            cluster.crash_repeatedly();
+        }
         // One broker misses so much that the others compact and delete what it lacks.
         if one_in(4) {
             cluster.inject(Fault::Kill(pick(&cluster.nodes())), FAULTY_TIME / 2);
@@ -77,6 +82,19 @@ fn run() {
 }
 
 impl Cluster {
+    /// A slow controller applies what a process has proposed when the next one runs already.
+    fn crash_repeatedly(&mut self) {
+        let Some(controller) = self.controller() else { return };
+        let mut others = self.nodes();
+        others.retain(|node| *node != controller);
+        let (victim, end) = (pick(&others), now() + CRASHING_TIME);
+        self.inject(Fault::SlowDisk(controller, millis(100..400)), CRASHING_TIME);
+        while now() < end && self.machines.contains_key(&victim) && !has_failed() {
+            self.inject(Fault::Kill(victim), millis(0..50));
+            self.run_for(millis(100..1_000));
+        }
+    }
+
     fn suffer_for(&mut self, schedule: &Schedule, time: Duration) {
         let end = now() + time;
         while now() < end && !has_failed() {

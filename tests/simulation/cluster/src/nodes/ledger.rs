@@ -47,6 +47,8 @@ pub(super) struct Partition {
     pub(super) epochs: BTreeMap<i32, Range<i64>>,
     /// The offset of each marker that was read, by its producer and the entry that decided it.
     markers: BTreeMap<(i64, i16, i64), i64>,
+    /// The offset of the first acknowledged batch of each producer id.
+    pub(super) producers: BTreeMap<i64, i64>,
     /// Where the last restored log ended.
     restored_end: i64,
     /// DeleteRecords may have reached this offset.
@@ -524,6 +526,7 @@ impl Ledger {
             (partition.waits_since, partition.newest_epoch) = (None, 0);
             partition.epochs.clear();
             partition.markers.clear();
+            partition.producers.clear();
         }
         self.pending_offsets.clear();
         for number in 0..self.transactions.len() {

@@ -10,9 +10,11 @@ use strandline_replica::Partition;
 use strandline_transport::NodeId;
 
 use super::Cluster;
+use super::clients::Clients;
 use super::insight::topic_partition;
 use super::progress::registration;
 use crate::cluster::{Machine, node_id};
+use crate::simulator::random::pick;
 use crate::simulator::trace::{self, fail};
 
 #[derive(Default)]
@@ -144,6 +146,21 @@ impl Replicas {
             fail(format_args!("I2: node {node} is the second leader of {tp} in epoch {epoch}"));
         } else if end < former {
             fail(format_args!("I6: node {node} shows {tp} up to {end}, after {former}"));
+        }
+    }
+}
+
+/// I17: a replica knows the producers of its batches, also of those that have left its disk.
+pub(super) fn check_producers(cluster: &Cluster) {
+    let Clients { ledger, insight, plan, .. } = &cluster.product.clients;
+    let (ledger, place) = (ledger.lock(), pick(&plan.topics[0].places().collect::<Vec<_>>()));
+    // Producers expire by the broker's clock.
+    for node in cluster.nodes().into_iter().filter(|_| !ledger.clock_errors.exist()) {
+        let Some(replica) = insight.replica(node, place) else { continue };
+        let (log, end) = (replica.log(), replica.high_watermark());
+        let mut producers = ledger.partitions[&place].producers.iter();
+        if let Some((id, at)) = producers.find(|(id, at)| **at < end && !log.knows_producer(**id)) {
+            fail(format_args!("node {node} has forgotten producer {id} at {at} in {place:?}"));
         }
     }
 }

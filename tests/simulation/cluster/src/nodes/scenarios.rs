@@ -455,7 +455,13 @@ fn dead_writer() {
     let mut cluster = found(Settings::new(3, 3), plan);
     cluster.run_for(seconds(5));
     cluster.inject(Fault::Idle, UNTIL_HEALED);
+    // Nobody takes the object over while its writer is still a member.
+    for node in cluster.nodes().into_iter().chain([4]) {
+        cluster.inject(Fault::FailingStore(node, 100), UNTIL_HEALED);
+    }
     cluster.inject(Fault::LostDisk(cluster.controller().unwrap()), seconds(1));
+    cluster.expect("it is replaced", seconds(90), Cluster::is_healthy);
+    cluster.faults().end_after(Duration::ZERO, |fault| fault != Fault::Idle);
     for node in cluster.nodes() {
         cluster.inject(Fault::Kill(node), seconds(1));
         cluster.inject(Fault::SlowStore(node, seconds(1)), seconds(300));
@@ -478,10 +484,16 @@ fn slow_controller() {
     cluster.run_for(seconds(5));
     cluster.inject(Fault::SlowDisk(slow, Duration::from_millis(700)), UNTIL_HEALED);
     cluster.await_topology("it is set aside", seconds(30), |it| it.is_set_aside(id(slow)));
-    let follows = |node: &NodeId| cluster.machines[node].disk.log.durable().last_index;
-    let furthest =
-        cluster.nodes().into_iter().filter(|node| *node != slow).max_by_key(follows).unwrap();
-    cluster.inject(Fault::PowerCut(furthest), UNTIL_HEALED);
+    let [behind, dead] = [slow % 3 + 1, (slow + 1) % 3 + 1];
+    cluster.inject(Fault::Pause(behind), UNTIL_HEALED);
+    cluster.expect("the slow node has a longer log", seconds(30), |cluster| {
+        let end = |node| cluster.machines[&node].disk.log.durable().last_index;
+        end(slow) > end(behind)
+    });
+    cluster.inject(Fault::PowerCut(dead), UNTIL_HEALED);
+    cluster.inject(Fault::Kill(behind), seconds(2));
+    cluster.inject(Fault::Kill(slow), Duration::ZERO);
+    cluster.faults().end_after(Duration::ZERO, |fault| fault == Fault::Pause(behind));
     cluster.run_for(seconds(5));
     cluster.await_writes();
 }

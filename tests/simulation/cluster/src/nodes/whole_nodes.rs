@@ -15,7 +15,7 @@ use super::key_order::OrderedGroup;
 use super::ledger::Ledger;
 use super::plan::Plan;
 use super::progress::{Progress, registration};
-use super::replicas::Replicas;
+use super::replicas::{Replicas, check_producers};
 use super::storage::Storage;
 use super::truth::HealthWatch;
 use super::{Cluster, broker, images};
@@ -106,14 +106,15 @@ impl Product for WholeNodes {
     }
 
     fn check(cluster: &mut Cluster) {
+        for node in cluster.machines.keys() {
+            let error_ms = cluster.faults().clock_error_ms(*node);
+            cluster.product.clients.ledger.lock().clock_errors.note(error_ms);
+        }
         cluster.check_replicas(true);
         cluster.note_whole_partitions();
         if one_in(10) {
             images::compare(cluster);
-        }
-        for node in cluster.machines.keys() {
-            let error_ms = cluster.faults().clock_error_ms(*node);
-            cluster.product.clients.ledger.lock().clock_errors.note(error_ms);
+            check_producers(cluster);
         }
         if cluster.voters.is_none()
             || cluster.machines.values().any(|machine| machine.loss.is_some())

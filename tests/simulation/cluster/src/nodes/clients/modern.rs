@@ -96,6 +96,9 @@ impl Member<'_> {
     async fn poll(&mut self) -> Result<()> {
         self.clients.pause().await;
         self.heartbeat().await?;
+        if self.delayed.is_some() {
+            return Ok(());
+        }
         self.own.read(self.clients, self.session).await;
         if self.clients.misbehaves(40) {
             sleep(SESSION_TIMEOUT + millis(0..5_000)).await;

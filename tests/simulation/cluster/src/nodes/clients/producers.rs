@@ -52,6 +52,7 @@ pub(in crate::nodes) type Identity = (i64, i16);
 pub(in crate::nodes) struct Batch {
     place: Place,
     records: Vec<Record>,
+    producer_id: i64,
     bytes: Bytes,
     /// Where the known records ended when it was made.
     floor: i64,
@@ -63,7 +64,7 @@ impl Batch {
         let (key, id) = (String::new(), "unchecked".to_owned());
         let records = vec![Record { key, value: None, timestamp: true_unix_millis(), id }];
         let bytes = Record::encode(&records, RecordBatchBuilder::default()).unwrap();
-        Self { place, records, bytes, floor: 0 }
+        Self { place, records, producer_id: -1, bytes, floor: 0 }
     }
 }
 
@@ -80,7 +81,8 @@ impl Clients {
         let builder = RecordBatchBuilder::new(pick(&CODECS)).producer(id, epoch, *sequence);
         let builder = if transaction.is_some() { builder.transactional() } else { builder };
         *sequence += i32::try_from(records.len()).unwrap();
-        Batch { place, bytes: Record::encode(&records, builder).unwrap(), records, floor }
+        let bytes = Record::encode(&records, builder).unwrap();
+        Batch { place, records, producer_id: id, bytes, floor }
     }
 
     /// Sends a batch once, with `acks=all`.
@@ -96,7 +98,9 @@ impl Clients {
             .send_batch(To::Leader(batch.place), batch, ACKS_ALL, transactional_id, version)
             .await?;
         session.note("batches acknowledged");
-        self.ledger.lock().acknowledge(*place, records, offset, *floor);
+        let mut ledger = self.ledger.lock();
+        ledger.acknowledge(*place, records, offset, *floor);
+        ledger.partition(*place).producers.entry(batch.producer_id).or_insert(offset);
         Ok(())
     }
 
