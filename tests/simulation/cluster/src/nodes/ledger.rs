@@ -49,8 +49,8 @@ pub(super) struct Partition {
     markers: BTreeMap<(i64, i16, i64), i64>,
     /// The offset of the first acknowledged batch of each producer id.
     pub(super) producers: BTreeMap<i64, i64>,
-    /// Where the last restored log ended.
-    restored_end: i64,
+    /// Where the log ended when it was last restored or recovered.
+    pub(super) restored_end: i64,
     /// DeleteRecords may have reached this offset.
     pub(super) deleted_max: i64,
     /// Since when its idempotent producer waits for an acknowledgement.
@@ -309,7 +309,7 @@ impl Ledger {
         let Partition { log, epochs, restored_end, .. } = self.partition(place);
         // Compaction merges batches, and a restore adds empty ones.
         let batches = fetched.records.batches().filter(|_| !log.may_be_compacted);
-        // A known fault: a restored log lacks the epochs before its last uploaded segment, and
+        // A known fault: a log from the store lacks the epochs before its last uploaded segment, and
         // OffsetForLeaderEpoch lets all of them end where that segment begins.
         let is_checked = |it: &BatchHeader| it.records_count > 0 && it.base_offset >= *restored_end;
         for header in batches.map(|it| *it.unwrap().header()).filter(is_checked) {

@@ -77,6 +77,9 @@ impl Cluster {
         self.await_topology("the partition is recovered", HEALING_TIMEOUT, |topology| {
             registration(topology, place).is_some_and(|it| it.leader == id(behind))
         });
+        let mut ledger = self.product.clients.ledger.lock();
+        ledger.partitions.values_mut().for_each(|it| it.restored_end = it.log.end());
+        drop(ledger);
         self.faults().end_after(millis(0..3_000), |_| true);
         self.start_clients();
         self.expect("all brokers serve", HEALING_TIMEOUT, Self::is_healthy);

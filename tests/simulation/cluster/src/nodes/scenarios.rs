@@ -6,6 +6,8 @@ use std::time::Duration;
 use strandline_admin_api::types::{CheckStop, DrainBroker, GetHealth, HealthFinding, ListMoves};
 use strandline_metadata::Topology;
 use strandline_seeds::{first_seed, seed_count};
+use strandline_tiering::Keys;
+use strandline_tiering::inspect::decode_owner;
 use strandline_transport::NodeId;
 
 use super::plan::Plan;
@@ -450,8 +452,9 @@ fn a_move_that_cannot_catch_up_is_reported() {
 
 /// The broker that writes the bucket's owner object loses its disk, and all others start together.
 fn dead_writer() {
-    let mut plan = Plan { pause_ms_max: 4_000, ..steady_plan() };
+    let mut plan = Plan { is_quiet: true, ..steady_plan() };
     plan.topics.truncate(1);
+    plan.topics[0].partitions = 3;
     let mut cluster = found(Settings::new(3, 3), plan);
     cluster.run_for(seconds(5));
     cluster.inject(Fault::Idle, UNTIL_HEALED);
@@ -459,21 +462,27 @@ fn dead_writer() {
     for node in cluster.nodes().into_iter().chain([4]) {
         cluster.inject(Fault::FailingStore(node, 100), UNTIL_HEALED);
     }
-    cluster.inject(Fault::LostDisk(cluster.controller().unwrap()), seconds(1));
+    let writer = |cluster: &Cluster| {
+        decode_owner(cluster.product.store.objects.original(&Keys::owner()).unwrap())
+            .unwrap()
+            .writer
+    };
+    let dead = writer(&cluster);
+    let topology = cluster.newest().unwrap().topology();
+    let broker = topology.brokers.values().find(|it| it.data_directory == dead).unwrap();
+    cluster.inject(Fault::LostDisk(node_id(broker.broker_id)), seconds(1));
     cluster.expect("it is replaced", seconds(90), Cluster::is_healthy);
     cluster.faults().end_after(Duration::ZERO, |fault| fault != Fault::Idle);
     for node in cluster.nodes() {
         cluster.inject(Fault::Kill(node), seconds(1));
-        cluster.inject(Fault::SlowStore(node, seconds(1)), seconds(300));
+        cluster.inject(Fault::SlowStore(node, seconds(1)), UNTIL_HEALED);
     }
-    cluster.run_for(seconds(10));
-    cluster.poll("a restore point is written", seconds(290), |cluster| {
-        Some(cluster.create_restore_point().is_some())
-    });
+    // They wait three minutes for an answer.
+    cluster.expect("another broker takes over", seconds(230), |it| writer(it) != dead);
 }
 
 #[test]
-fn brokers_that_wait_for_a_dead_writer_of_the_bucket_do_not_restart_the_wait_of_others() {
+fn restarted_brokers_take_the_bucket_over_from_a_dead_writer() {
     DEAD_WRITER.check(first_seed(), seed_count(1, 1));
 }
 
@@ -496,6 +505,9 @@ fn slow_controller() {
     cluster.faults().end_after(Duration::ZERO, |fault| fault == Fault::Pause(behind));
     cluster.run_for(seconds(5));
     cluster.await_writes();
+    if cluster.controller() != Some(slow) {
+        fail("the slow controller has stepped down while another voter was dead");
+    }
 }
 
 #[test]

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 use strandline_client::{EARLIEST, Isolation};
+use strandline_protocol::ErrorCode::OffsetOutOfRange;
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use strandline_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
 
-use super::{Clients, Session, To, check, classic, expect_retriable, modern, transactions};
+use super::{
+    Clients, Session, To, check, classic, expect_retriable, modern, refusal, transactions,
+};
 use crate::nodes::plan::Place;
 use crate::simulator::process::now;
 use crate::simulator::random::pick;
@@ -57,6 +60,11 @@ impl Membership {
             match session.fetch(To::Leader(*place), *place, *next, Isolation::ReadCommitted).await {
                 Ok(fetched) => {
                     *next = clients.ledger.lock().check_fetch(*place, *next, &fetched, true)
+                }
+                // Retention has passed the group while all machines were off.
+                Err(error) if refusal(&error) == Some(OffsetOutOfRange) => {
+                    let start = session.offset(*place, EARLIEST, Isolation::ReadCommitted).await;
+                    *next = start.unwrap_or(0).max(*next);
                 }
                 Err(error) => return session.recover(&error).await,
             }
