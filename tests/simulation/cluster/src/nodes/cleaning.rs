@@ -10,6 +10,9 @@ use super::{Cluster, HEALING_TIMEOUT};
 use crate::simulator::process::{now, true_unix_millis};
 use crate::simulator::trace::{self, fail, has_failed};
 
+/// No history lasts this long, unless all machines are off for a while.
+const HOUR_MS: i64 = 3_600_000;
+
 impl Cluster {
     /// What had expired or was superseded a segment before the faults `healed` has to go.
     pub(super) fn await_cleaning(&mut self, healed: Duration) {
@@ -49,9 +52,11 @@ impl Cluster {
 fn overdue(topic: &Topic, log: &Log, read: &Read, sealed_ms: i64) -> Option<i64> {
     if !topic.is_compacted {
         topic.millis("retention.bytes").is_none().then_some(())?;
-        let mut expired =
-            read.records.iter().filter(|(_, it)| it.timestamp < sealed_ms - topic.retention_ms);
-        return expired.next().map(|(offset, _)| *offset);
+        // A new replica rolls segments by its clock, so one segment may span days without power.
+        let mut expired = read.records.iter().filter(|_| topic.retention_ms < HOUR_MS);
+        return expired
+            .find(|(_, it)| it.timestamp < sealed_ms - topic.retention_ms)
+            .map(|it| it.0);
     }
     // With a higher ratio, any amount may wait for the next pass.
     topic.configs.contains(&("min.cleanable.dirty.ratio", "0.01".to_owned())).then_some(())?;

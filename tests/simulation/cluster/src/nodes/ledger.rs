@@ -41,6 +41,8 @@ pub(super) struct Partition {
     delete_retention_ms: i64,
     /// While a replica is out of sync, it may lack the records from this offset on.
     pub(super) replicated_end: i64,
+    /// Its objects may lose a tombstone earlier: a replica that needs them begins with an empty log.
+    is_tiered: bool,
     /// The highest leader epoch that any broker has known.
     pub(super) newest_epoch: i32,
     /// The offsets that readers have seen in each leader epoch.
@@ -157,6 +159,7 @@ impl Ledger {
             let mut partition = Partition {
                 retention_ms: topic.retention_ms,
                 replicated_end: i64::MAX,
+                is_tiered: topic.configs.contains(&("remote.storage.enable", "true".to_owned())),
                 ..Default::default()
             };
             partition.log.may_be_compacted = topic.is_compacted;
@@ -341,7 +344,8 @@ impl Ledger {
     /// The last record of a key stays for `delete.retention.ms`, even if it is a tombstone. It also
     /// stays while a replica that has its older records may lack it.
     fn check_tombstones(&self, place: Place, read: &Read) {
-        let Partition { log, delete_retention_ms, replicated_end, .. } = &self.partitions[&place];
+        let Partition { log, delete_retention_ms, replicated_end, is_tiered, .. } =
+            &self.partitions[&place];
         for (offset, record, _) in log.entries(read.start..read.end) {
             let is_replaced = || {
                 log.entries(offset + 1..i64::MAX).any(|(_, later, _)| later.key == record.key)
@@ -349,7 +353,7 @@ impl Ledger {
             };
             if record.value.is_none()
                 && (record.timestamp + delete_retention_ms > self.latest_clock_ms()
-                    || offset >= *replicated_end)
+                    || (offset >= *replicated_end && !is_tiered))
                 && read.records.binary_search_by_key(&offset, |it| it.0).is_err()
                 && !is_replaced()
             {

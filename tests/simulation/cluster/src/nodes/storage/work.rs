@@ -49,9 +49,7 @@ impl Cluster {
         let mut storage = std::mem::take(&mut self.product.storage);
         storage.objects.recover_all(self);
         self.product.storage = storage;
-        // Points and trash that a fast clock has dated do not age within a history.
-        let has_future_times = self.product.clients.ledger.lock().clock_errors.ahead_ms >= 60_000;
-        if mix.collects() && !has_future_times && one_in(2) {
+        if mix.collects() && !self.has_future_times() && one_in(2) {
             self.await_collection();
         }
         self.await_sweep_of_carriers();
@@ -77,6 +75,11 @@ impl Cluster {
             }
             self.run_for(POLL_INTERVAL);
         }
+    }
+
+    /// Points, trash and segments that a fast clock has dated do not age within a history.
+    fn has_future_times(&self) -> bool {
+        self.product.clients.ledger.lock().clock_errors.ahead_ms >= 60_000
     }
 
     fn unrepaired(&self) -> Option<String> {
@@ -105,6 +108,9 @@ impl Cluster {
         };
         if state.tiered_end_offset.max(state.log_start_offset) < end {
             return Some(format!("is uploaded up to {} of {end}", state.tiered_end_offset));
+        }
+        if self.has_future_times() {
+            return None;
         }
         let topic = self.product.clients.plan.topics.iter().find(|it| it.name == place.0)?;
         let (tp, _) = self.tier_state(place)?;
