@@ -15,7 +15,9 @@ use strandline_supervisor::spawn_owned;
 use tokio::time::sleep;
 
 use super::offsets::Membership;
-use super::{Clients, Session, To, check, expect_refusal, expect_retriable_or, final_refusal};
+use super::{
+    Clients, Session, To, check, expect_refusal, expect_retriable_or, final_refusal, refusal,
+};
 use crate::nodes::plan::{Place, SESSION_TIMEOUT};
 use crate::simulator::process::now;
 use crate::simulator::random::{self, millis, pick};
@@ -108,15 +110,19 @@ impl Member<'_> {
 
     /// Repeats the heartbeat until the coordinator answers, because members outlive their coordinator.
     async fn heartbeat(&mut self) -> Result<()> {
+        let mut failures = 0;
         let (sent, assigned) = loop {
             let sent = now();
             match self.send_heartbeat().await {
                 Ok(assigned) => break (sent, assigned),
                 Err(error) if final_refusal(&error).is_none() && self.own.epoch > 0 => {
+                    failures += 1;
                     self.session.recover(&error).await;
                 }
                 Err(error) => {
-                    if self.own.epoch > 0 && now() < self.heard + SESSION_TIMEOUT {
+                    // As in Kafka, the coordinator remembers only one former epoch.
+                    let is_behind = failures > 1 && refusal(&error) == Some(FencedMemberEpoch);
+                    if self.own.epoch > 0 && now() < self.heard + SESSION_TIMEOUT && !is_behind {
                         fail(format_args!(
                             "{:?} was heard at {:?}: {error:#}",
                             self.own, self.heard
