@@ -71,7 +71,7 @@ fn run() {
             cluster.crash_repeatedly();
         }
         // One broker misses so much that the others compact and delete what it lacks.
-        if one_in(4) {
+        if one_in(3) {
             cluster.inject(Fault::Kill(pick(&cluster.nodes())), FAULTY_TIME / 2);
             cluster.run_for(FAULTY_TIME / 2);
         } else {

@@ -187,7 +187,8 @@ impl Ledger {
             self.records += 1;
             let id = format!("{prefix}{:06}", self.records);
             // A tombstone that vanishes would hide the outcome of its transaction.
-            let has_value = transaction.is_some() || !one_in(10);
+            let has_value =
+                transaction.is_some() || !one_in(if place.0 == "compacted" { 4 } else { 10 });
             let value = has_value.then(|| id.repeat(random::range(0..=repeats_max)));
             // Keys go out of use, so that their last records and tombstones have to last.
             let key = format!("k{}", self.records / KEY_RECORDS + random::range(0..KEYS));

@@ -22,13 +22,14 @@ fn draw_plan() -> Plan {
     let mut plan = Plan { awaits_balance: false, has_operator: false, ..Plan::with_defaults(true) };
     (plan.pause_ms_max, plan.is_quiet) = (700, one_in(2));
     plan.topics.truncate(1);
-    plan.topics.push(Topic::draw(pick(&["plain", "plain", "plain", "compacted"]), true));
+    plan.topics.push(Topic::draw("plain", true));
+    plan.topics.extend(one_in(3).then(|| Topic::draw("compacted", true)));
     for topic in &mut plan.topics {
         topic.partitions = 1;
         topic.configs.push(one_of("unclean.leader.election.enable", &["true"]));
     }
     plan.settings = vec![
-        one_of("tier.tail.interval", &["1s", "30s", "30s"]),
+        one_of("tier.tail.interval", &["1s", "30s", "30s", "30s"]),
         one_of("log.retention.check.interval.ms", &["2000"]),
         one_of("log.cleaner.backoff.ms", &["2000"]),
     ];
@@ -39,7 +40,7 @@ fn run() {
     // Three voters remain when two replicas are down.
     let mut cluster = found(Settings { nodes: 5, voters: 5, ..Settings::draw() }, draw_plan());
     let places = cluster.product.clients.plan.places();
-    for place in [places[1], pick(&places)] {
+    for place in [places[1], places[1], pick(&places)] {
         cluster.await_topology("all replicas are in sync", HEALING_TIMEOUT, |topology| {
             topology.partitions().all(|(_, it)| is_whole(it))
         });
@@ -61,7 +62,7 @@ impl Cluster {
         self.await_writes();
         self.run_for(millis(0..6_000));
         self.stop_clients();
-        if place.0 == "plain" && !one_in(5) {
+        if place.0 == "plain" && !one_in(8) {
             self.start_in_clients(move |clients| delete_some_records(clients, place));
             self.expect("a deletion ends", HEALING_TIMEOUT, |it| {
                 !it.simulator.has_process(CLIENTS)
