@@ -311,7 +311,9 @@ impl<P: Product> Cluster<P> {
             }
             Fault::LostDisk(node) => is_whole && P::survives_loss(self, node, Loss::Empty),
             // A broker rightly refuses to create its journal on a full disk.
-            Fault::FullDisk(node) => self.machines[&node].loss != Some(Loss::Empty),
+            Fault::FullDisk(node) => {
+                self.voters.is_some() || self.machines[&node].metadata().is_some()
+            }
             Fault::WrongClock(node, _) => {
                 let is_wrong = |id: &&NodeId| self.simulator.faults.clock_error_ms(**id) != 0;
                 let others = self.machines.keys().filter(|id| **id != node).filter(is_wrong);

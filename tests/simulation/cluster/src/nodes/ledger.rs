@@ -116,6 +116,7 @@ pub(super) struct Ledger {
     /// The transactional id of each transaction whose offsets were acknowledged.
     pub(super) pending_offsets: BTreeMap<usize, &'static str>,
     pub(super) clock_errors: ClockErrors,
+    pub(super) has_damaged_blocks: bool,
     /// The ends of the batches that were acknowledged since the replicas were last checked.
     pub(super) acknowledged: Vec<(Place, i64)>,
     pub(super) producer_ids: BTreeSet<i64>,

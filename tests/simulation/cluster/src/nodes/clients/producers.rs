@@ -194,18 +194,33 @@ pub(super) async fn use_up_ids(clients: Clients) {
 /// Writes one batch at a time, and tells the checks of progress how long it waits.
 pub(in crate::nodes) async fn write_steadily(clients: Clients, place: Place) {
     let session = clients.connect().await;
-    let (identity, mut sequence) = (identify(&clients, &session).await, 0);
+    let (mut identity, mut sequence) = (identify(&clients, &session).await, 0);
     let mut leader = None;
+    // A known fault: a repair from compacted objects makes a replica forget the last sequences.
+    let is_forgotten = |error: &anyhow::Error| {
+        let ledger = clients.ledger.lock();
+        refusal(error) == Some(ErrorCode::OutOfOrderSequenceNumber)
+            && ledger.has_damaged_blocks
+            && ledger.partitions[&place].log.may_be_compacted
+    };
     loop {
         clients.pause_writer().await;
         let (batch, began) = (clients.batch(place, identity, &mut sequence, None), now());
         clients.ledger.lock().partition(place).waits_since = Some(began);
         let answered = session.sockets.requests();
-        let write =
-            session.persist("a write", || clients.produce(&session, &batch, None, PRODUCE_VERSION));
-        tokio::select! {
-            () = write => {}
+        let write = session.persist("a write", || async {
+            match clients.produce(&session, &batch, None, PRODUCE_VERSION).await {
+                Err(error) if is_forgotten(&error) => Ok(false),
+                result => result.map(|()| true),
+            }
+        });
+        let is_written = tokio::select! {
+            is_written = write => is_written,
             () = watch_leader(&clients, &session, leader.take(), answered) => unreachable!(),
+        };
+        if !is_written {
+            (identity, sequence) = (identify(&clients, &session).await, 0);
+            continue;
         }
         leader = Some(clients.insight.follow(session.sockets.last_broker(), place));
         let mut ledger = clients.ledger.lock();

@@ -132,6 +132,7 @@ impl Blocks {
             handle.write_at(&damaged, bytes.start as u64).unwrap();
         }
         self.files.insert((node, number));
+        cluster.product.clients.ledger.lock().has_damaged_blocks = true;
         let damage = Damage { node, path, number, bytes, harm, first: damaged[0] };
         tracing::info!("{damage:?}");
         trace::count(&format!("blocks damaged: {harm:?}"), 1);
