@@ -242,7 +242,7 @@ impl Asked<'_> {
                 known => known,
             },
         };
-        Ok(match wanted {
+        let found = match wanted {
             Wanted::Latest => {
                 Found { leader_epoch: epoch, ..at(partition.visible_end(self.isolation)) }
             }
@@ -276,7 +276,12 @@ impl Asked<'_> {
                 self.at_time(&partition, timestamp, from).await?
             }
             Wanted::FromOffset(offset) => self.at_offset(&partition, offset).await?,
-        })
+        };
+        // A reassignment may have deleted the log during the search, which then finds nothing.
+        match partition.leader_epoch() == Some(epoch) {
+            true => Ok(found),
+            false => Err(ErrorCode::NotLeaderOrFollower),
+        }
     }
 
     /// The first record at `offset` or later.
