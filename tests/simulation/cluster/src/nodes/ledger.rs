@@ -333,6 +333,8 @@ impl Ledger {
                 && let Some(ControlRecord::EndTransaction(marker)) =
                     ControlRecord::of_batch(batch.bytes())
                 && marker.decision_index >= 0
+                // A restore aborts all later transactions with one decision.
+                && base_offset >= self.partition(place).restored_end
             {
                 let key = (producer_id, producer_epoch, marker.decision_index);
                 let first = *self.partition(place).markers.entry(key).or_insert(base_offset);
