@@ -77,6 +77,10 @@ pub(super) struct Points {
 }
 
 impl Point {
+    fn order(&self) -> impl Ord + use<> {
+        (self.life, self.index, self.label_ms)
+    }
+
     /// Whether it has every partition up to its end.
     pub(super) fn is_complete(&self) -> bool {
         let has_all = |it: &Ledgers| it.owed.partitions.len() == self.offsets.len();
@@ -189,8 +193,7 @@ impl Points {
         let _runtime = cluster.simulator.runtime(STORE).enter();
         let (mut point, partitions) = Point::read(key, objects, &clients.plan.places());
         point.life = self.life;
-        let order = |it: &Point| (it.life, it.index, it.label_ms);
-        let at = self.kept.partition_point(|other| order(other) <= order(&point));
+        let at = self.kept.partition_point(|other| other.order() <= point.order());
         // A log may have been truncated, so the marks are not in the order of their indexes.
         let earlier = self.marks.iter().take_while(|it| it.last_index < point.index).count();
         self.marks.drain(..earlier.saturating_sub(1));
@@ -213,7 +216,9 @@ impl Points {
     /// A point stays until a later one describes the beginning of the retention time.
     fn check_expiry(&mut self, cluster: &Cluster, mix: Mix, key: &Path) {
         let Some(at) = self.kept.iter().position(|point| point.key == *key) else { return };
-        self.kept.remove(at);
+        let removed = self.kept.remove(at);
+        // Two points may have the same time and index, and either may stay.
+        let at = self.kept.partition_point(|other| other.order() < removed.order());
         let early_ms = cluster.product.clients.ledger.lock().clock_errors.early_ms();
         let oldest_ms = true_unix_millis() + early_ms - mix.trash_retention.as_millis() as i64;
         if self.kept[at..].iter().all(|later| later.label_ms > oldest_ms) {
