@@ -50,6 +50,12 @@ impl Cluster {
         }
     }
 
+    pub(super) fn await_whole_partitions(&mut self) {
+        self.await_topology("all moves end, and all replicas are in sync", HEALING_TIMEOUT, |it| {
+            it.partitions().all(|(_, partition)| is_whole(partition))
+        });
+    }
+
     pub(super) fn finish(mut self) {
         tracing::info!("all faults heal");
         self.faults().end_after(Duration::ZERO, |_| true);
@@ -63,9 +69,7 @@ impl Cluster {
         });
         self.product.clients.is_ending.store(true, Ordering::Relaxed);
         self.end_drain();
-        self.await_topology("all moves end, and all replicas are in sync", HEALING_TIMEOUT, |it| {
-            it.partitions().all(|(_, partition)| is_whole(partition))
-        });
+        self.await_whole_partitions();
         self.await_deliveries();
         self.stop_clients();
         self.compare_logs(|_, _| {});

@@ -7,7 +7,6 @@ use super::clients::delete_some_records;
 use super::plan::{Place, Plan, Topic, one_of};
 use super::progress::registration;
 use super::scenarios::{UNTIL_HEALED, id};
-use super::whole_nodes::is_whole;
 use super::{Cluster, HEALING_TIMEOUT, found};
 use crate::cluster::{Settings, node_id};
 use crate::simulator::CLIENTS;
@@ -41,9 +40,7 @@ fn run() {
     let mut cluster = found(Settings { nodes: 5, voters: 5, ..Settings::draw() }, draw_plan());
     let places = cluster.product.clients.plan.places();
     for place in [places[1], places[1], pick(&places)] {
-        cluster.await_topology("all replicas are in sync", HEALING_TIMEOUT, |topology| {
-            topology.partitions().all(|(_, it)| is_whole(it))
-        });
+        cluster.await_whole_partitions();
         if !has_failed() {
             cluster.recover(place);
         }

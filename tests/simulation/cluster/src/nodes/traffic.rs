@@ -7,8 +7,7 @@ use strandline_protocol::situation;
 
 use super::plan::Plan;
 use super::progress::registration;
-use super::whole_nodes::is_whole;
-use super::{Cluster, HEALING_TIMEOUT, found};
+use super::{Cluster, found};
 use crate::cluster::Settings;
 use crate::simulator::faults::Fault;
 use crate::simulator::random::{self, millis, pick};
@@ -44,9 +43,7 @@ fn run() {
         situation::reached("a hot partition has a leader of its own");
     }
     for _ in 0..2 {
-        cluster.await_topology("all replicas are in sync", HEALING_TIMEOUT, |topology| {
-            topology.partitions().all(|(_, it)| is_whole(it))
-        });
+        cluster.await_whole_partitions();
         let node = pick(&[cluster.controller().unwrap_or(1), pick(&cluster.nodes())]);
         cluster.inject(pick(&[Fault::Stop(node), Fault::Kill(node)]), millis(0..2_000));
         if cluster.run_until(WINDOW + millis(5_000..15_000), |it| neighbours(it) > balanced) {

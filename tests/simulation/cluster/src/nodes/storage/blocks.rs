@@ -12,8 +12,7 @@ use strandline_log::format::group::{GROUP_HEADER_LEN, GroupHeader};
 use strandline_log::{Checked, Disk as _, Journal, PartitionLog};
 use strandline_transport::NodeId;
 
-use crate::cluster::Loss;
-use crate::cluster::node_id;
+use crate::cluster::{Loss, node_id};
 use crate::nodes::Cluster;
 use crate::nodes::environment::JOURNAL_DIR;
 use crate::nodes::whole_nodes::is_whole;

@@ -10,7 +10,6 @@ use super::mix::{Mix, SCRUB_INTERVAL};
 use super::points::Point;
 use crate::cluster::disk::Disk;
 use crate::nodes::plan::Place;
-use crate::nodes::whole_nodes::is_whole;
 use crate::nodes::{Cluster, HEALING_TIMEOUT};
 use crate::simulator::faults::Fault;
 use crate::simulator::process::now;
@@ -39,9 +38,7 @@ impl Cluster {
         self.expect("all brokers serve", HEALING_TIMEOUT, Self::is_healthy);
         self.await_writes();
         self.inject(Fault::Idle, 10 * WORK_TIMEOUT);
-        self.await_topology("all replicas are in sync", HEALING_TIMEOUT, |topology| {
-            topology.partitions().all(|(_, partition)| is_whole(partition))
-        });
+        self.await_whole_partitions();
         self.await_work(HEALING_TIMEOUT + 3 * SCRUB_INTERVAL, Self::unrepaired);
         self.await_uploads();
         self.stop_clients();
