@@ -105,7 +105,7 @@ pub use scrub_schedule::{Due, ScrubSchedule};
 pub use segment_source::{EpochStart, ProducersAtEnd, SegmentSource, SourceBatches};
 pub use stats::TierStats;
 pub use store::{Bucket, StoreJob, StoreLocation, StoreOptions, open_store};
-pub use sweep::Swept;
+pub use sweep::{SweepFacts, Swept};
 pub use tier::{CheckedObject, Lineage, MissingRange, Tier, TieredRange};
 pub use unfinished::UnfinishedUpload;
 pub use upload_plan::{

@@ -8,6 +8,7 @@
 //! - this process wrote it and did not commit it;
 //! - all of it lies below the log start, where retention has decided already;
 //! - the manifest refers to another object with the same bytes;
+//! - the topic is compacted, and the manifest has the same offsets from the same leader epoch;
 //! - a former leader made it by compaction, and the manifest still refers to what it was made of;
 //! - the topic has left the tier, and all replicas have these offsets;
 //! - another life of the cluster wrote it, and a restore has given it up.
@@ -75,6 +76,15 @@ enum KeepReason {
     InProgress,
 }
 
+/// What the leader knows about the partition that it sweeps.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SweepFacts {
+    /// If the topic has left the tier, the offset below which all replicas have every record.
+    pub held_end: Option<i64>,
+    /// Whether the topic is compacted, so that two uploads of the same offsets can differ.
+    pub is_compacted: bool,
+}
+
 /// Result of a sweep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Swept {
@@ -114,14 +124,13 @@ pub(crate) struct Sweeper {
 
 impl Sweeper {
     /// Finds the orphans of a partition that are older than `grace`. `leader_epoch` is the epoch
-    /// of this broker's leadership. If the topic has left the tier, `held_end` is the offset below
-    /// which all replicas have every record.
+    /// of this broker's leadership.
     pub(crate) async fn sweep(
         &self,
         tp: TopicPartition,
         leader_epoch: i32,
         grace: Duration,
-        held_end: Option<i64>,
+        facts: SweepFacts,
     ) -> Result<Swept, TierError> {
         let now = self.writer.clock.unix_millis();
         let grace = i64::try_from(grace.as_millis()).unwrap_or(i64::MAX);
@@ -130,7 +139,7 @@ impl Sweeper {
         let listed = self.trash.list_partition(tp).await?;
         let manifest = self.reader.manifests().manifest(tp)?;
         // Without a manifest nothing is referred to.
-        let held_end = held_end.filter(|_| manifest.is_empty());
+        let held_end = facts.held_end.filter(|_| manifest.is_empty());
         let is_incomplete = self.is_incomplete(&manifest, &listed).await;
         let mut swept = Swept { is_incomplete, ..Swept::default() };
         let mut unreferenced = Vec::new();
@@ -167,7 +176,7 @@ impl Sweeper {
             }
             let reason = match held_end {
                 Some(end) => self.reason_to_keep_beyond(end, &key, &listed).await?,
-                None => self.reason_to_keep(&manifest, leader_epoch, &key, &listed).await?,
+                None => self.reason_to_keep(&manifest, leader_epoch, facts, &key, &listed).await?,
             };
             if let Some(reason) = reason {
                 swept.keep(reason);
@@ -248,6 +257,7 @@ impl Sweeper {
         &self,
         manifest: &Manifest,
         leader_epoch: i32,
+        facts: SweepFacts,
         key: &Path,
         listed: &Listed,
     ) -> Result<Option<KeepReason>, TierError> {
@@ -283,6 +293,7 @@ impl Sweeper {
         }
         // The object of a repair names a source too, which another repair may have replaced.
         let is_needless = (is_compacted && self.has_sources(manifest, &footer).await?)
+            || (facts.is_compacted && self.has_same_history(manifest, &footer).await?)
             || self.is_stored_elsewhere(manifest, key, &footer).await?;
         Ok((!is_needless).then_some(KeepReason::OnlyCopy))
     }
@@ -296,9 +307,33 @@ impl Sweeper {
         footer: &SegmentFooter,
     ) -> Result<bool, TierError> {
         let last = self.reader.manifests().entry_at(manifest, footer.end_offset - 1).await?;
-        if last.is_none_or(|last| last.object_id != footer.last_source_id) {
+        Ok(last.is_some_and(|last| last.object_id == footer.last_source_id)
+            && self.has_offsets(manifest, footer).await?)
+    }
+
+    /// True if the manifest's objects come from the same log as this one. Two logs that have an offset
+    /// from the same leader epoch are equal up to there (I2), apart from what compaction has dropped.
+    async fn has_same_history(
+        &self,
+        manifest: &Manifest,
+        footer: &SegmentFooter,
+    ) -> Result<bool, TierError> {
+        let last = self.reader.manifests().entry_at(manifest, footer.end_offset - 1).await?;
+        let Some((last, theirs)) = last.zip(footer.leader_epochs.last()) else { return Ok(false) };
+        if !self.has_offsets(manifest, footer).await? {
             return Ok(false);
         }
+        let epochs = self.reader.footers().open(manifest.tp, &last).await?.footer.leader_epochs();
+        let ours = epochs.iter().rfind(|epoch| epoch.start_offset < footer.end_offset);
+        Ok(ours.is_some_and(|ours| ours.leader_epoch == theirs.leader_epoch))
+    }
+
+    /// True if the store has the manifest's objects for all offsets of this one.
+    async fn has_offsets(
+        &self,
+        manifest: &Manifest,
+        footer: &SegmentFooter,
+    ) -> Result<bool, TierError> {
         let mut next = footer.base_offset.max(manifest.first_offset());
         while next < footer.end_offset {
             let Some(entry) = self.reader.manifests().entry_at(manifest, next).await? else {

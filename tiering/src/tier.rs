@@ -51,7 +51,7 @@ use crate::store::InjectedFault;
 use crate::store::deadline::DeadlineStore;
 use crate::store::instrument::{InstrumentedStore, StoreStats};
 use crate::store::owner::Ownership;
-use crate::sweep::{Sweeper, Swept, UncommittedObjects};
+use crate::sweep::{SweepFacts, Sweeper, Swept, UncommittedObjects};
 use crate::trash::Trash;
 use crate::uploader::{Uploaded, Uploader};
 
@@ -619,8 +619,7 @@ impl Tier {
     }
 
     /// Moves what crashes and failed uploads of a partition left behind to the trash; what may be
-    /// the only copy of a record stays. Only the leader calls it. After the topic has left the tier
-    /// every replica has what lies below `held_end`, and nothing is uploaded any more.
+    /// the only copy of a record stays. Only the leader calls it.
     ///
     /// # Errors
     /// As [`Self::retain`].
@@ -628,10 +627,10 @@ impl Tier {
         &self,
         tp: TopicPartition,
         leader_epoch: i32,
-        held_end: Option<i64>,
+        facts: SweepFacts,
     ) -> Result<Swept, TierError> {
         self.claim().await?;
-        self.sweeper.sweep(tp, leader_epoch, self.options.orphan_grace, held_end).await
+        self.sweeper.sweep(tp, leader_epoch, self.options.orphan_grace, facts).await
     }
 
     /// Finds and deletes the objects that nothing needs.

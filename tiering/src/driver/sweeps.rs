@@ -9,7 +9,7 @@ use super::{TaskResult, TierDriver};
 use crate::error::TierError;
 use crate::object::is_same_life;
 use crate::store::StoreJob;
-use crate::sweep::Swept;
+use crate::sweep::{SweepFacts, Swept};
 use crate::upload_plan::{LedPartition, TierMode};
 
 /// Each holds the listing of its partition in memory.
@@ -77,10 +77,11 @@ impl TierDriver {
                 continue;
             };
             let held_end = self.has_left(&partition).then_some(partition.last_stable_offset);
+            let facts = SweepFacts { held_end, is_compacted: self.host.is_compacted(tp) };
             let (tier, leader_epoch) = (Arc::clone(&self.tier), partition.leader_epoch);
             self.sweeps.running.insert(tp);
             self.spawn(StoreJob::Sweep, async move {
-                TaskResult::Swept(tp, tier.sweep(tp, leader_epoch, held_end).await)
+                TaskResult::Swept(tp, tier.sweep(tp, leader_epoch, facts).await)
             });
         }
     }

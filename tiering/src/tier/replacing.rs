@@ -23,6 +23,7 @@ use crate::manifest::Manifest;
 use crate::manifest_log::ManifestState;
 use crate::merge::{MergeOutcome, rewrite};
 use crate::read::ManifestReader;
+use crate::sweep::SweepFacts;
 
 /// The objects whose first record is remembered.
 const FIRST_RECORDS_MAX: usize = 16_384;
@@ -254,10 +255,10 @@ impl Tier {
         let Some(dirty) = pass.dirty(pass.options.end_offset.unwrap_or(i64::MAX)).await? else {
             return Ok(None);
         };
-        // An orphan is recognised when the manifest's objects have the same bytes, which no object has
-        // after compaction. So sweep first, and do not compact later uploads or a range that an
-        // orphan extends beyond.
-        let swept = self.sweeper.sweep(tp, leader_epoch, Duration::ZERO, None).await?;
+        // Equal bytes are the best proof that an orphan is redundant, and compaction destroys it. So
+        // sweep first, and do not compact later uploads or a range that an orphan extends beyond.
+        let facts = SweepFacts { held_end: None, is_compacted: true };
+        let swept = self.sweeper.sweep(tp, leader_epoch, Duration::ZERO, facts).await?;
         let limit = swept.ahead_from.map_or(dirty.end, |ahead_from| ahead_from.min(dirty.end));
         match pass.dirty(limit).await? {
             Some(dirty) => pass.run(dirty).await,

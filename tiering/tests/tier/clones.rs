@@ -224,7 +224,7 @@ impl World {
                 topic.leader_epoch += i32::from(self.rng.random_bool(0.3));
                 log.set_leader_epoch(topic.tp, topic.leader_epoch);
                 tier.retain(topic.tp, topic.leader_epoch, topic.start).await.unwrap();
-                tier.sweep(topic.tp, topic.leader_epoch, None).await.unwrap();
+                tier.sweep(topic.tp, topic.leader_epoch, Default::default()).await.unwrap();
             }
         }
         self.topics.retain(|topic| topic.deleted_ms.is_none_or(is_kept));

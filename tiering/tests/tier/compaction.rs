@@ -425,7 +425,7 @@ impl<'a> World<'a> {
             55..80 => self.compact().await,
             80..88 => self.retain().await,
             88..92 => {
-                let _ = self.leader.sweep(tp(0), self.epoch, None).await;
+                let _ = self.leader.sweep(tp(0), self.epoch, Default::default()).await;
             }
             92..96 => self.fixture.clock.advance(Duration::from_secs(20 * 3600)),
             _ => self.lead(),
@@ -445,7 +445,7 @@ impl<'a> World<'a> {
         self.fixture.clock.advance(Duration::from_secs(30 * 24 * 3600));
         while self.leader.retain(tp(0), self.epoch, self.log_start).await.is_err() {}
         self.fixture.collect(tp(0)).await.unwrap();
-        self.leader.sweep(tp(0), self.epoch, None).await.unwrap();
+        self.leader.sweep(tp(0), self.epoch, Default::default()).await.unwrap();
         self.fixture.collect(tp(0)).await.unwrap();
         let entries = self.leader.segments(tp(0), 0, usize::MAX).await.unwrap();
         let known: HashSet<Uuid> = entries.iter().map(|entry| entry.object_id).collect();

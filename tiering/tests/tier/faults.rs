@@ -10,11 +10,12 @@ use futures::StreamExt;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
 use strandline_protocol::Uuid;
-use strandline_tiering::{Keys, ParsedKey, Tier, TierError, TierOptions};
+use strandline_tiering::{Keys, ParsedKey, SweepFacts, Tier, TierError, TierOptions};
 
 use crate::fault::{Fault, FaultStore};
 use crate::support::{
-    CLUSTER, CommitFault, Fixture, MemoryLog, Shape, TestLog, options, read_from, rng, tp,
+    CLUSTER, CommitFault, Fixture, MemoryLog, NOW_MS, Shape, TestLog, batch, options, read_from,
+    rng, tp,
 };
 
 pub(crate) const FAULTS: [Fault; 11] = [
@@ -98,7 +99,7 @@ pub(crate) async fn check_references(store: Arc<dyn ObjectStore>, log: Arc<Memor
     fixture.log.set_leader_epoch(tp(0), 9);
     fixture.clock.advance(Duration::from_secs(30 * 24 * 3600));
     fixture.collect(tp(0)).await.unwrap();
-    fixture.tier.sweep(tp(0), 9, None).await.unwrap();
+    fixture.tier.sweep(tp(0), 9, Default::default()).await.unwrap();
     fixture.collect(tp(0)).await.unwrap();
     let entries = fixture.tier.segments(tp(0), 0, 1000).await.unwrap();
     let ids: Vec<Uuid> = entries.iter().map(|entry| entry.object_id).collect();
@@ -292,5 +293,30 @@ async fn of_two_leaders_one_wins_and_the_other_is_fenced() {
         let all = read_from(&other, tp(0), 0, i64::MAX, 4000).await.unwrap();
         assert!(all == log.expected(0, log.end_offset), "bytes differ");
         check_references(fixture.store.clone(), fixture.log.clone()).await;
+    }
+}
+
+#[tokio::test]
+async fn an_orphan_with_other_bytes_goes_only_if_compaction_explains_them() {
+    for (is_compacted, epoch_of_records, is_redundant) in
+        [(true, 1, true), (false, 1, false), (true, 2, false)]
+    {
+        let one_batch = |seed, leader_epoch| {
+            let batches = vec![batch(&mut rng(seed), 0, 10, leader_epoch, NOW_MS, 500)];
+            TestLog { batches, end_offset: 10 }.segment(0, 10)
+        };
+        let fixture = Fixture::new(small());
+        // The first leader dies before its commit arrives.
+        let forgotten = fixture.log.copy();
+        forgotten.set_leader_epoch(tp(0), 1);
+        let options = TierOptions { seed: Some(2), ..small() };
+        let first = Tier::open(fixture.store.clone(), options, forgotten, fixture.clock.clone());
+        first.upload(tp(0), 1, one_batch(1, 1)).await.unwrap();
+        fixture.log.set_leader_epoch(tp(0), 2);
+        fixture.tier.upload(tp(0), 2, one_batch(2, epoch_of_records)).await.unwrap();
+        fixture.clock.advance(Duration::from_secs(7 * 24 * 3_600));
+        let facts = SweepFacts { held_end: None, is_compacted };
+        let swept = fixture.tier.sweep(tp(0), 2, facts).await.unwrap();
+        assert_eq!((swept.objects, swept.unknown), (is_redundant.into(), (!is_redundant).into()));
     }
 }

@@ -42,7 +42,7 @@ async fn the_sweep_of_a_clone_does_not_ask_for_each_shared_object() {
         let state = ManifestState { version: 1, tiered_end_offset, root, ..Default::default() };
         fixture.log.create(clone, 0, state, vec![tp(0).topic_id]);
         let (fixture, requests) = counted(fixture, options());
-        assert!(!fixture.tier.sweep(clone, 0, None).await.unwrap().is_incomplete);
+        assert!(!fixture.tier.sweep(clone, 0, Default::default()).await.unwrap().is_incomplete);
         counts.push(requests.load(Ordering::Relaxed));
     }
     assert_eq!(counts[0], counts[1]);

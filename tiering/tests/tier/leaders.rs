@@ -240,7 +240,7 @@ impl World {
                 self.fixture.collect(tp(0)).await.unwrap();
             }
             90..95 => {
-                self.leader().sweep(tp(0), self.epoch, None).await.unwrap();
+                self.leader().sweep(tp(0), self.epoch, Default::default()).await.unwrap();
             }
             _ => {
                 let fresh = self.open();

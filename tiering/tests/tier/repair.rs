@@ -140,7 +140,7 @@ async fn the_object_of_a_repair_that_was_never_committed_is_swept() {
     fixture.store.put(orphan, bytes.into()).await.unwrap();
     fixture.log.set_leader_epoch(tp(0), 1);
     fixture.clock.advance(Duration::from_hours(30 * 24));
-    let swept = fixture.tier.sweep(tp(0), 1, None).await.unwrap();
+    let swept = fixture.tier.sweep(tp(0), 1, Default::default()).await.unwrap();
     assert_eq!((swept.objects, swept.unknown), (1, 0));
 }
 

@@ -19,9 +19,6 @@ use crate::simulator::process::now;
 use crate::simulator::random::one_in;
 use crate::simulator::trace::{self, fail};
 
-/// Several times `tier.orphan.retention`.
-const SWEEP_TIME: Duration = Duration::from_secs(90);
-
 const FORGET_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn check(world: &World, owners: &mut [Owner]) {
@@ -99,10 +96,6 @@ impl Owner {
             let result = self.try_forget(name).await;
             let holders: Vec<_> =
                 result.iter().flat_map(|it| &it.holders).map(|it| it.kind).collect();
-            // A known fault: the sweep keeps an interrupted upload whose offsets were compacted since.
-            if holders == [HolderKind::Store] && now() > began + SWEEP_TIME {
-                return trace::count("forget held by a kept orphan", 1);
-            }
             if holders.contains(&HolderKind::Clone)
                 && let Some(other) = self.reference.live.keys().find(|it| *it != name).cloned()
             {

@@ -146,14 +146,7 @@ impl Cluster {
     /// Whatever the bucket has now is either deleted, or needed by the newest state.
     fn await_collection(&mut self) {
         tracing::info!("the collector has to empty the trash");
-        let mut former = self.product.store.objects.keys();
-        // An orphan is kept as the only copy if compaction has since rewritten its offsets.
-        if let Some((tp, _)) = self.tier_state(("compacted", 0)) {
-            let folder = tp.topic_id.to_string();
-            former.retain(|key| {
-                key.extension() != Some("segment") || !key.as_ref().contains(&folder)
-            });
-        }
+        let former = self.product.store.objects.keys();
         self.await_created_point();
         self.await_work(WORK_TIMEOUT, |it| it.garbage(&former, &["trash", "tail", "point"]));
         // A leader sweeps only after its election and after a failed upload. What a failed merge or
