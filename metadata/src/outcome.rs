@@ -57,7 +57,8 @@ pub enum Refusal {
     /// The proposal was applied, but so long ago that its result is forgotten.
     #[error("the proposal was applied, but its result is no longer available")]
     Forgotten,
-    /// The coordinator shard has another owner or epoch.
+    /// The coordinator shard has another owner or epoch. As with Kafka's NOT_COORDINATOR, a command
+    /// that was sent more than once may have been applied before that change.
     #[error("the coordinator shard has another owner or epoch")]
     NotCoordinator,
     /// No such broker is registered.

@@ -99,6 +99,8 @@ struct State {
     leadership_refused: bool,
     /// Another broker has led since this one last did.
     has_followed: bool,
+    /// The end of the durable records when the journal last reported it.
+    durable_end: i64,
 }
 
 /// A partition with a replica on this broker. The log appends and reads; this type controls leadership and
@@ -766,6 +768,13 @@ impl LogObserver for Partition {
         let mut state = self.state.lock();
         let acknowledged = state.replica.durable(durable_end_offset);
         state.acknowledge(acknowledged);
+        // Outside the ISR, the high watermark can be ahead of the disk, and fetches wait for both.
+        let former_end = std::mem::replace(&mut state.durable_end, durable_end_offset);
+        let were_hidden = former_end.min(durable_end_offset - 1) < state.replica.high_watermark();
+        let wakes_fetches = were_hidden && acknowledged.is_some();
         self.publish(state);
+        if wakes_fetches {
+            self.wake_fetches();
+        }
     }
 }

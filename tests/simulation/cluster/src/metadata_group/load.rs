@@ -149,6 +149,10 @@ impl Load {
                 self.reference.lock().note_write(metadata);
                 Outcome::Applied(reply)
             }
+            // The repeat of an applied command gets this too, if the shard has moved in between.
+            Err(ProposeError::Refused(Refusal::NotCoordinator)) if !allowed.is_empty() => {
+                Outcome::Unknown
+            }
             Err(ProposeError::NoSpace) => Outcome::Refused,
             Err(ProposeError::Refused(refusal)) if allowed.contains(&refusal) => Outcome::Refused,
             Err(ProposeError::TimedOut | ProposeError::Stopped) => Outcome::Unknown,

@@ -13,7 +13,6 @@ use tokio::time::sleep;
 
 use super::readers::{LEVELS, check_offsets_of};
 use super::{Clients, Session, To, check, expect_retriable};
-use crate::cluster::node_id;
 use crate::nodes::plan::Place;
 use crate::simulator::faults::Fault;
 use crate::simulator::random::{self, one_in, pick};
@@ -196,10 +195,6 @@ impl Tailer<'_> {
         let mut has_records = false;
         for (place, offset) in &self.positions {
             let replica = self.clients.insight.replica(self.node, *place)?;
-            // A known fault: a follower that catches up shows records before its disk has them, and
-            // does not wake fetches again after the write.
-            let isr = self.clients.insight.registration(*place)?.isr;
-            isr.iter().find(|id| node_id(**id) == self.node)?;
             has_records |= self.visible_end(&replica) > *offset;
             (!is_slowed && *offset >= replica.log().local_log_start_offset()).then_some(())?;
         }
