@@ -12,6 +12,7 @@
 //! | `apply` | the effect of each command on the image |
 //! | `image` | topology and tables, copy-on-write |
 //! | `controller` | decisions as pure functions: placement, leadership, shard owners |
+//! | `quorum` | whether this node campaigns, steps down or refuses clients, without I/O |
 //! | `snapshot` | the image as a file |
 //! | `raft` | openraft and raft-log, the only place that imports them |
 //! | `records` | everything that lasts, generated from `schema/` |
@@ -34,6 +35,7 @@ mod metadata;
 mod options;
 mod outcome;
 mod published;
+mod quorum;
 mod raft;
 pub mod records;
 pub mod resource_type;

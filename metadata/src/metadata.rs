@@ -31,6 +31,7 @@ use crate::level;
 use crate::options::MetadataOptions;
 use crate::outcome::{Refusal, Reply};
 use crate::published::Published;
+use crate::quorum::{Event, QuorumState};
 use crate::raft::incarnations::Incarnations;
 use crate::raft::leadership::Leadership;
 use crate::raft::log_erasure::LogErasures;
@@ -39,7 +40,7 @@ use crate::raft::node::Space;
 use crate::raft::node::{Node, NodeOptions, SharedState, Stop, Storage};
 use crate::raft::proposal_queue::ProposalQueue;
 use crate::raft::proposals::{Proposal, QUEUE_LEN};
-use crate::raft::{LeaderContact, LeaseTimes, Request, ask};
+use crate::raft::{Quorum, Request, ask};
 use crate::records::{
     FenceBroker, FencedCommand, InitCluster, JoinAnswer, MemberProgress, ReadAnswer, ReadRequest,
     RemoveBroker, RemoveRequest, SetLevel,
@@ -193,6 +194,10 @@ impl Metadata {
         }
     }
 
+    fn quorum(&self) -> &Quorum {
+        &self.inner.shared.quorum
+    }
+
     fn published(&self) -> &Published {
         &self.inner.shared.queue.published
     }
@@ -234,7 +239,7 @@ impl Metadata {
         let Some((stamp, came)) = self.published().last_timestamp() else {
             return self.cluster_time_ms();
         };
-        let since = self.inner.shared.contact.now().saturating_sub(came);
+        let since = self.quorum().now().saturating_sub(came);
         stamp.saturating_add(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
     }
 
@@ -275,7 +280,7 @@ impl Metadata {
         if matches!(self.inner.group, Group::Simulated(_)) {
             return self.broker_id();
         }
-        let is_lost = self.inner.shared.contact.is_lost();
+        let is_lost = self.quorum().read(QuorumState::is_lost);
         let leader = self.raft().leadership.leader().filter(|_| !is_lost);
         leader.and_then(|leader| i32::try_from(leader.node_id).ok()).unwrap_or(NO_BROKER)
     }
@@ -294,19 +299,19 @@ impl Metadata {
     /// Whether this broker may coordinate groups: its last heartbeat is recent enough that no other broker has taken over
     /// (I13).
     pub fn may_coordinate(&self) -> bool {
-        self.inner.shared.contact.may_coordinate()
+        self.quorum().read(QuorumState::may_coordinate)
     }
 
     /// Makes this broker [refuse its clients](Self::refuses_clients) while it is being set aside.
     /// They would otherwise keep asking it for the leaders, which it learns last.
     pub fn set_stepping_aside(&self, is_stepping_aside: bool) {
-        self.inner.shared.contact.set_stepping_aside(is_stepping_aside);
+        self.quorum().handle(Event::SteppingAside(is_stepping_aside));
     }
 
     /// True while other brokers may have taken over and this one's image cannot show it, because
     /// its disk finishes no write or it is cut off from them.
     pub fn refuses_clients(&self) -> watch::Receiver<bool> {
-        self.inner.shared.contact.refuses_clients()
+        self.quorum().refuses_clients.subscribe()
     }
 
     /// Whether the voters are changing, or this node may be about to become one.
@@ -328,23 +333,23 @@ impl Metadata {
 
     /// Waits for a late heartbeat, before a request that [`may_coordinate`](Self::may_coordinate) would refuse.
     pub async fn wait_for_heartbeat(&self) {
-        self.inner.shared.contact.wait_until_recent().await;
+        self.quorum().wait(QuorumState::patience).await;
     }
 
     /// Waits until it is decided whether brokers are gone that have just broken off, before somebody is sent to them.
     pub async fn wait_for_suspects(&self) {
-        let SharedState { suspects, queue, contact, .. } = &self.inner.shared;
+        let SharedState { suspects, queue, quorum, .. } = &self.inner.shared;
         let closed = self.inner.options.cluster.iter().flat_map(|cluster| cluster.link.suspected());
         for broker_id in closed.filter_map(|node| i32::try_from(node).ok()) {
-            suspects.add(broker_id, &self.topology(), contact.now());
+            suspects.add(broker_id, &self.topology(), quorum.now());
         }
-        suspects.wait(&queue.published, contact).await;
+        suspects.wait(&queue.published, quorum).await;
     }
 
     /// Whether a broker counted as alive within this time.
     pub fn was_live_within(&self, broker_id: i32, time: Duration) -> bool {
-        let SharedState { last_live, contact, .. } = &self.inner.shared;
-        last_live.lock().get(&broker_id).is_some_and(|last| contact.now() <= *last + time)
+        let SharedState { last_live, quorum, .. } = &self.inner.shared;
+        last_live.lock().get(&broker_id).is_some_and(|last| quorum.now() <= *last + time)
     }
 
     /// Whether a broker has just broken off, and it is not decided yet if it is gone.
@@ -474,12 +479,11 @@ impl Metadata {
         if self.inner.options.cluster.is_none() {
             return;
         }
-        *self.inner.shared.registration.lock() = None;
-        let topology = self.topology();
-        if topology.live_brokers().count() < 2 {
+        let hands_over = self.topology().live_brokers().count() > 1;
+        self.quorum().handle(Event::Stopping { hands_over });
+        if !hands_over {
             return;
         }
-        self.inner.shared.contact.resign_until(Duration::MAX);
         let (broker_id, incarnation) = (self.inner.options.broker_id, self.incarnation());
         let fence = self.propose(FenceBroker { broker_id, incarnation, lost: Vec::new() });
         if !matches!(tokio::time::timeout(REQUEST_TIMEOUT, fence).await, Ok(Ok(_))) {
@@ -623,11 +627,7 @@ fn shared_state(
         space: Space::default(),
         suspects: Arc::default(),
         last_live: Arc::default(),
-        contact: Arc::new(LeaderContact::new(
-            Arc::clone(clock),
-            options.cluster.as_ref().map(LeaseTimes::new),
-        )),
-        registration: Arc::default(),
+        quorum: Arc::new(Quorum::new(options, Arc::clone(clock))),
         journal_sequence: Arc::clone(&options.journal_sequence),
         journal_writing: Arc::clone(&options.journal_writing),
         deletion_clock: Arc::new(DeletionClock::new(

@@ -10,6 +10,7 @@ use strandline_protocol::codec::Uuid;
 use strandline_transport::Link;
 use tokio::sync::watch;
 
+use crate::quorum::Timeouts;
 use crate::raft::SimulatedLog;
 use crate::snapshot::reserve::AvailableSpace;
 
@@ -73,6 +74,13 @@ pub struct ClusterOptions {
     pub session_timeout: Duration,
     /// Timeouts of Raft.
     pub timers: RaftTimers,
+}
+
+impl ClusterOptions {
+    pub(crate) fn timeouts(&self) -> Timeouts {
+        let (interval, session) = (self.heartbeat_interval, self.session_timeout);
+        Timeouts { interval, session, raft: self.timers }
+    }
 }
 
 /// Timeouts of Raft.

@@ -12,6 +12,7 @@ use tokio::sync::Mutex;
 
 use super::Metadata;
 use crate::error::StaleMetadata;
+use crate::quorum::QuorumState;
 use crate::raft::Request;
 use crate::records::{ReadAnswer, ReadRequest};
 
@@ -66,10 +67,10 @@ impl Metadata {
     }
 
     async fn catch_up_with_leader(&self) -> bool {
-        let time = self.inner.shared.contact.now();
+        let time = self.quorum().now();
         let mut caught_up = self.inner.caught_up.0.lock().await;
-        while *caught_up < time && self.inner.shared.contact.is_recent() {
-            let now = self.inner.shared.contact.now();
+        while *caught_up < time && self.quorum().read(QuorumState::is_recent) {
+            let now = self.quorum().now();
             let request = Request::ReadRequest(ReadRequest::default());
             let answer: Option<ReadAnswer> = self.ask_leader(request).await;
             match answer.and_then(|answer| u64::try_from(answer.index).ok()) {

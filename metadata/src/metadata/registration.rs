@@ -9,6 +9,7 @@ use super::Metadata;
 use crate::error::ProposeError;
 use crate::level;
 use crate::outcome::{Refusal, Reply};
+use crate::quorum::Event;
 use crate::records::{BrokerListener, RegisterBroker};
 
 /// Pause before a registration is tried again.
@@ -85,7 +86,7 @@ impl Metadata {
                     (command.former_incarnation, command.continues) = (former, true);
                 }
                 Ok(reply) => {
-                    *self.inner.shared.registration.lock() = Some(command);
+                    self.quorum().handle(Event::Registered(Box::new(command)));
                     // Additional former incarnations in the file do no harm.
                     if let Err(error) = self.raft().incarnations.forget_former() {
                         tracing::debug!(%error, "cannot remove former incarnations from `starts`");

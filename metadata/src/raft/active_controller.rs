@@ -13,21 +13,22 @@ use strandline_supervisor::spawn_owned;
 use strandline_transport::Link;
 use tokio::sync::Notify;
 
-use super::leader_contact::LeaderContact;
 use super::leadership::Leadership;
 use super::messages::unsigned;
 use super::proposals::EntryWriter;
+use super::quorum_handle::Quorum;
 use super::types::Member;
 use crate::command::batch::{self, NumberedCommand};
 use crate::command::{Command, ProposerId};
 use crate::controller::{
-    Clocks, Liveness, Reach, Suspicion, exchange_voter, is_majority, may_vote, missing_voters,
+    Clocks, Liveness, Suspicion, exchange_voter, is_majority, may_vote, missing_voters,
 };
 use crate::deletion_clock::comparison;
 use crate::error::MetadataError;
 use crate::image::NO_BROKER;
 use crate::level;
 use crate::published::Published;
+use crate::quorum::{Event, QuorumState};
 use crate::records::*;
 
 /// Entries that a learner may lack and still become a voter.
@@ -47,16 +48,13 @@ pub(super) struct ActiveController {
     pub(super) own: u64,
     pub(super) writer: EntryWriter,
     pub(super) leadership: Leadership,
-    pub(super) contact: Arc<LeaderContact>,
+    pub(super) quorum: Arc<Quorum>,
     pub(super) published: Arc<Published>,
     /// The session timeout: how long a silent broker counts as alive.
     pub(super) session: Duration,
     pub(super) voters: usize,
     pub(super) incarnation: Uuid,
     pub(super) liveness: Mutex<Liveness>,
-    pub(super) reach: Mutex<Reach>,
-    /// Fenced brokers that have asked this node something since it last looked.
-    pub(super) fenced_callers: Mutex<BTreeSet<i32>>,
     /// Brokers without space for larger metadata.
     pub(super) full: Mutex<BTreeSet<i32>>,
     /// The last durable group of each broker's journal, with its process.
@@ -74,15 +72,17 @@ impl ActiveController {
 
     /// Without a lease another leader may have been elected: this one decides nothing then.
     pub(super) fn has_leader_lease(&self) -> bool {
-        self.contact.has_leader_lease(&self.leadership)
+        self.quorum.read(QuorumState::has_leader_lease)
+    }
+
+    fn is_ready_leader(&self) -> bool {
+        self.quorum.read(|state, _| state.is_ready_leader())
     }
 
     pub(super) fn heartbeat(&self, beat: &BeatRequest) -> BeatAnswer {
-        let now = self.contact.now();
-        // A voter that cannot write keeps no controller in office that lacks its lease.
-        if !beat.hangs || self.has_leader_lease() {
-            self.reach.lock().hear(beat.broker_id.unsigned_abs().into(), now);
-        }
+        let now = self.quorum.now();
+        let from = beat.broker_id.unsigned_abs().into();
+        self.quorum.handle(Event::Heartbeat { from, can_write: !beat.hangs });
         if beat.hangs {
             return self.report_disk_stall(beat, now);
         }
@@ -149,11 +149,11 @@ impl ActiveController {
         };
         drop(topology);
         if none.fenced {
-            self.fenced_callers.lock().insert(sender);
+            self.quorum.handle(Event::FencedCaller(sender));
         }
         // What former leaders have committed may be missing here still. That includes a former process of this node,
         // whose term it continues.
-        if !self.contact.is_ready_leader(&self.leadership) {
+        if !self.is_ready_leader() {
             return none;
         }
         let Ok((index, _)) = self.writer.raft.get_read_log_id().await else {
@@ -186,7 +186,7 @@ impl ActiveController {
         let membership = self.leadership.membership();
         let leader = self.leadership.leader();
         // One that was started again as leader may be alone: nobody else would know the node.
-        let Some(leader) = leader.filter(|_| self.contact.is_ready_leader(&self.leadership)) else {
+        let Some(leader) = leader.filter(|_| self.is_ready_leader()) else {
             let leader = leader.map(|leader| leader.node_id);
             let member = leader.and_then(|id| membership.membership().get_node(&id).cloned());
             return answer(NOT_LEADER, member.unwrap_or_default().address);
@@ -269,7 +269,6 @@ impl ActiveController {
     pub(super) fn start(self: Arc<Self>, link: &Arc<dyn Link>) {
         spawn_owned(Arc::clone(&self).note_progress());
         spawn_owned(Arc::clone(&self).replace_lost_brokers());
-        spawn_owned(Arc::clone(&self).step_down_if_unfit(Arc::clone(link)));
         spawn_owned(self.run(Arc::clone(link)));
     }
 
@@ -286,7 +285,7 @@ impl ActiveController {
                 *self.clocks.lock() = Clocks::default();
                 continue;
             };
-            if !self.contact.is_ready_leader(&leadership) {
+            if !self.quorum.read(|state, _| state.was_ready_in(led.term)) {
                 tokio::select! {
                     () = self.complete_image(led.term) => {}
                     () = leadership.changed(leader) => {}
@@ -294,7 +293,7 @@ impl ActiveController {
                 continue;
             }
             let topology = self.published.topology();
-            let now = self.contact.now();
+            let now = self.quorum.now();
             panics::point("watch over brokers");
             let (suspects, next) = self.liveness.lock().suspects(&topology, now);
             for (broker_id, incarnation, suspicion) in suspects {
@@ -321,7 +320,7 @@ impl ActiveController {
         if let Ok(nothing) = batch::encode(Vec::new())
             && self.writer.write(&nothing).await
         {
-            self.contact.set_ready(term);
+            self.quorum.handle(Event::Ready { term });
         } else {
             tokio::time::sleep(PAUSE).await;
         }
@@ -329,17 +328,16 @@ impl ActiveController {
 
     async fn fence(&self, broker_id: i32, incarnation: Uuid, suspicion: Suspicion) {
         let is_live = self.published.topology().live_broker(broker_id).is_some();
-        let now = self.contact.now();
+        let now = self.quorum.now();
         // This node hears itself, unless its own disk stalls. Its Raft log is on the same one: the entry that it cannot
         // write stops its heartbeats to the others, and they elect another leader.
         let is_heard =
             broker_id.unsigned_abs() == self.own as u32 && suspicion != Suspicion::DiskStalled;
-        let is_reached = self.reach.lock().has_majority(&self.leadership.voters(), now);
+        let is_reached = self.quorum.read(QuorumState::is_reached);
         let is_excused = suspicion == Suspicion::Dead && !is_reached;
         // A majority that needs a slow disk seldom gives a lease. Its heartbeats show as well who is
         // missing, and the entry is not committed if there is another leader.
-        let is_followed =
-            self.has_leader_lease() || is_reached && self.contact.is_ready_leader(&self.leadership);
+        let is_followed = self.has_leader_lease() || is_reached && self.is_ready_leader();
         // Written once: if this node loses its leadership, the next leader decides for itself.
         if !is_live
             || is_heard

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use strandline_protocol::Uuid;
 use strandline_transport::Link;
 use tokio::sync::watch;
 
-use super::leader_contact::LeaderContact;
 use super::leadership::Leadership;
 use super::messages::Request;
 use super::network;
-use super::terms::Terms;
+use super::quorum_handle::Quorum;
+use super::terms;
 use super::types::{Member, Raft};
 use crate::error::MetadataError;
 use crate::options::ClusterOptions;
@@ -242,10 +243,15 @@ impl Peers<'_> {
 }
 
 /// Elects this node, which is the only voter.
-pub(super) async fn elect_self(raft: &Raft, own: u64, terms: &Terms) -> Result<(), MetadataError> {
+pub(super) async fn elect_self(
+    raft: &Raft,
+    own: u64,
+    incarnation: Uuid,
+) -> Result<(), MetadataError> {
     // A crash between vote and election leaves a voter that would wait for a timeout.
     if raft.current_leader().await != Some(own) {
-        terms.elect(raft).await.map_err(|error| failed(&error))?;
+        let term = raft.server_metrics().borrow().vote.leader_id.term;
+        terms::raise(raft, terms::next(term, incarnation), true).await;
     }
     raft.wait(Some(LEADER_TIMEOUT))
         .metrics(|metrics| metrics.current_leader == Some(own), "this node leads")
@@ -258,7 +264,7 @@ pub(super) async fn elect_self(raft: &Raft, own: u64, terms: &Terms) -> Result<(
 pub(super) async fn catch_up(
     raft: &Raft,
     link: Option<&Arc<dyn Link>>,
-    contact: &LeaderContact,
+    quorum: &Quorum,
     leadership: &mut Leadership,
     published: &Published,
 ) {
@@ -266,7 +272,7 @@ pub(super) async fn catch_up(
     loop {
         let leader = leadership.leader();
         if leadership.is_own() {
-            if contact.is_ready_leader(leadership)
+            if quorum.read(|state, _| state.is_ready_leader())
                 || (link.is_none() && raft.ensure_linearizable().await.is_ok())
             {
                 return;
@@ -293,10 +299,7 @@ pub(super) async fn catch_up(
 }
 
 /// The cluster's options as they concern the member.
-pub(super) fn member(
-    cluster: Option<&ClusterOptions>,
-    directory_id: strandline_protocol::Uuid,
-) -> Member {
+pub(super) fn member(cluster: Option<&ClusterOptions>, directory_id: Uuid) -> Member {
     let address = cluster.map_or_else(String::new, |cluster| cluster.address.clone());
     Member { address, directory_id }
 }

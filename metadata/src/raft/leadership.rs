@@ -7,13 +7,7 @@ use openraft::metrics::RaftServerMetrics;
 use tokio::sync::watch;
 
 use super::types::{Member, Raft, StoredMembership};
-
-/// The leader of one term.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Leader {
-    pub(crate) node_id: u64,
-    pub(crate) term: u64,
-}
+use crate::quorum::{Leader, RaftView};
 
 /// Follows the leadership. A clone follows on its own.
 #[derive(Clone)]
@@ -50,6 +44,25 @@ impl Leadership {
         let metrics = self.metrics.borrow();
         let node_id = metrics.current_leader?;
         Some(Leader { node_id, term: metrics.vote.leader_id().term })
+    }
+
+    pub(super) fn view(&self) -> RaftView {
+        let metrics = self.metrics.borrow();
+        let term = metrics.vote.leader_id().term;
+        let voters = metrics.membership_config.membership().get_joint_config().clone();
+        RaftView {
+            leader: metrics.current_leader.map(|node_id| Leader { node_id, term }),
+            term,
+            voters,
+        }
+    }
+
+    /// The view, if it has changed since the last call.
+    pub(super) fn changed_view(&mut self) -> Option<RaftView> {
+        self.metrics.has_changed().ok()?.then(|| {
+            self.metrics.mark_unchanged();
+            self.view()
+        })
     }
 
     /// The term of this node, with or without a leader.

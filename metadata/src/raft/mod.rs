@@ -9,21 +9,17 @@
 //! ```
 //!
 //! Everything between the queue and the answers runs on one thread with a runtime of its own. In a cluster the same thread
-//! answers the other nodes (`service`), sends `heartbeats`, and runs the `active_controller` while this node leads.
+//! answers the other nodes (`service`), runs the `quorum_driver`, and the `active_controller` while this node leads.
 
 mod active_controller;
 mod bootstrap;
-mod campaign;
 mod convert;
 #[cfg(test)]
 mod damage_test;
 mod directory;
-mod elections;
 mod entry_timestamps;
 mod heartbeats;
 pub(crate) mod incarnations;
-mod isolation;
-mod leader_contact;
 pub(crate) mod leadership;
 pub(crate) mod log_erasure;
 pub(crate) mod log_store;
@@ -38,6 +34,8 @@ mod process_events;
 mod progress;
 pub(crate) mod proposal_queue;
 pub(crate) mod proposals;
+mod quorum_driver;
+mod quorum_handle;
 mod quorum_recovery;
 mod replacements;
 mod replay;
@@ -45,7 +43,6 @@ mod restored;
 mod service;
 mod snapshot_trigger;
 mod state_machine;
-mod step_down;
 #[cfg(test)]
 mod suite_test;
 pub(crate) mod suspects;
@@ -55,10 +52,10 @@ mod vote_filter;
 mod wal;
 
 pub use directory::open as directory_id;
-pub(crate) use leader_contact::{LeaderContact, LeaseTimes};
 pub use log_store::has_log;
 pub(crate) use messages::Request;
 pub(crate) use network::ask;
+pub(crate) use quorum_handle::Quorum;
 pub use quorum_recovery::QuorumRecovery;
 pub use replay::{Outdated, outdated};
 pub use restored::{AccessExceptions, RestoredBy, RestoredMetadata, RestoredOffsets};

@@ -14,11 +14,12 @@ use openraft::{OptionalSend, RaftNetwork, RaftNetworkFactory};
 use strandline_supervisor::host::spawn_blocking;
 use strandline_transport::{Lane, Link, LinkError, Service, call};
 
-use super::campaign::without_forgotten_vote;
-use super::leader_contact::LeaderContact;
 use super::messages::{self, Request};
+use super::quorum_handle::Quorum;
+use super::terms::without_forgotten_vote;
 use super::types::{Member, Snapshot, StoredMembership, TypeConfig, Vote};
 use super::vote_filter::VoteFilter;
+use crate::quorum::Event;
 use crate::records::{self, AppendAnswer, SnapshotOffer, VoteAnswer};
 
 /// Pause before an unreachable member is tried again.
@@ -31,7 +32,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 #[derive(Debug, Clone)]
 pub(super) struct Network {
     pub(super) link: Option<Arc<dyn Link>>,
-    pub(super) contact: Arc<LeaderContact>,
+    pub(super) quorum: Arc<Quorum>,
     pub(super) vote_filter: Arc<VoteFilter>,
 }
 
@@ -73,7 +74,7 @@ pub(crate) async fn ask<A: strandline_protocol::codec::Message>(
 
 impl PeerClient {
     fn link(&self) -> Result<&Arc<dyn Link>, Unreachable> {
-        if self.network.contact.is_withdrawn() {
+        if self.network.quorum.read(|state, _| state.is_withdrawn()) {
             return Err(Unreachable::new(&std::io::Error::other("the disk of this node is full")));
         }
         let message = format!("node {} is not part of this single-node group", self.target);
@@ -98,14 +99,14 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, Member, RaftError<u64>>> {
-        let contact = &self.network.contact;
-        let (sent, own) = (contact.now(), rpc.vote);
+        let quorum = &self.network.quorum;
+        let (sent, own) = (quorum.now(), rpc.vote);
         let request = Request::AppendRequest(messages::append_request(rpc));
         let answer: AppendAnswer = self.ask(request).await?;
         let mut response = messages::append_response(&answer);
         match &mut response {
             AppendEntriesResponse::HigherVote(vote) => *vote = without_forgotten_vote(*vote, &own),
-            _ => contact.record_acknowledgement(self.target, sent),
+            _ => quorum.handle(Event::Acknowledged { follower: self.target, sent }),
         }
         Ok(response)
     }
@@ -120,7 +121,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         let mut response = messages::vote_response(&answer);
         response.vote = without_forgotten_vote(response.vote, &rpc.vote);
         if response.last_log_id > rpc.last_log_id {
-            self.network.contact.defer_to_others();
+            self.network.quorum.handle(Event::LongerLog);
         }
         if response.vote_granted {
             let last = response.last_log_id.map_or(0, |last| last.index);
@@ -137,7 +138,8 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<u64>, StreamingError<TypeConfig, Fatal<u64>>> {
         let link = self.link().map_err(StreamingError::Unreachable)?;
-        let has_majority = self.network.contact.was_ready_in(vote.leader_id.term);
+        let has_majority =
+            self.network.quorum.read(|state, _| state.was_ready_in(vote.leader_id.term));
         let sending = send_snapshot(link, self.target, vote, has_majority, &snapshot);
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),

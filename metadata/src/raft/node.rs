@@ -18,12 +18,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use super::active_controller::ActiveController;
 use super::bootstrap::{self, Peers};
-use super::campaign::Campaign;
-use super::elections::Elections;
 use super::entry_timestamps::EntryTimestamps;
-use super::heartbeats::Heartbeats;
-use super::isolation::Isolation;
-use super::leader_contact::{LeaderContact, LeaseTimes};
 use super::leadership::Leadership;
 use super::log_erasure::{self, LogErasures};
 use super::log_store::{LogGauge, LogStore};
@@ -32,20 +27,21 @@ use super::other_history::HistoryCheck;
 use super::process_events::ProcessEvents;
 use super::proposal_queue::ProposalQueue;
 use super::proposals::{Batcher, EntryWriter, Proposal};
+use super::quorum_driver::QuorumDriver;
+use super::quorum_handle::Quorum;
 use super::service::PeerService;
 use super::snapshot_trigger::{self, SnapshotTrigger};
 use super::state_machine::StateMachine;
 use super::suspects::Suspects;
-use super::terms::Terms;
 use super::types::{Member, Raft};
 use super::vote_filter::VoteFilter;
 use super::wal::memory::SimulatedLog;
-use crate::controller::{Liveness, Reach};
+use crate::controller::Liveness;
 use crate::deletion_clock::DeletionClock;
 use crate::directory_lock::DirectoryLock;
 use crate::error::MetadataError;
 use crate::options::{ClusterOptions, RaftTimers};
-use crate::records::RegisterBroker;
+use crate::quorum::Timeouts;
 use crate::snapshot::SnapshotStore;
 use crate::snapshot::reserve::AvailableSpace;
 
@@ -105,10 +101,9 @@ pub(crate) struct Node {
 #[derive(Debug, Clone)]
 pub(crate) struct SharedState {
     pub(crate) queue: ProposalQueue,
-    pub(crate) contact: Arc<LeaderContact>,
+    pub(crate) quorum: Arc<Quorum>,
     pub(crate) suspects: Arc<Suspects>,
     pub(crate) last_live: Arc<Mutex<BTreeMap<i32, Duration>>>,
-    pub(crate) registration: Arc<Mutex<Option<RegisterBroker>>>,
     /// The last durable group of this broker's journal, -1 before it has one.
     pub(crate) journal_sequence: Arc<AtomicI64>,
     /// Runs while that journal writes.
@@ -251,7 +246,7 @@ impl Parts {
         let vote_filter = Arc::new(VoteFilter::new(Arc::clone(&published)));
         let network = Network {
             link: link.clone(),
-            contact: Arc::clone(&shared.contact),
+            quorum: Arc::clone(&shared.quorum),
             vote_filter: Arc::clone(&vote_filter),
         };
         let tail = if cluster.is_some() { LOG_TAIL } else { 0 };
@@ -270,26 +265,24 @@ impl Parts {
         let (trigger, space) = (Arc::new(Mutex::new(trigger)), shared.space.clone());
         let log_erasures = log_erasure::start(&raft, log.clone(), &snapshots, &trigger, &published);
         let member = bootstrap::member(cluster.as_ref(), directory_id);
-        let terms = Terms::new(shared.queue.incarnation);
+        let incarnation = shared.queue.incarnation;
         let is_rejoining =
-            join_or_initialize(&raft, node_id, &member, cluster.as_ref(), &terms).await?;
-        let contact = Arc::clone(&shared.contact);
-        contact.set_leadership(leadership.clone());
+            join_or_initialize(&raft, node_id, &member, cluster.as_ref(), incarnation).await?;
+        let quorum = Arc::clone(&shared.quorum);
         if let Some(cluster) = &cluster {
+            quorum.follow(leadership.clone());
             let tasks = ClusterTasks {
                 own: node_id,
                 writer: writer.clone(),
                 leadership: leadership.clone(),
                 history: HistoryCheck::new(log.gauge(), published.clone(), snapshots.directory()),
-                terms: terms.clone(),
                 snapshots,
                 trigger: Arc::clone(&trigger),
-                cluster_is_full: Arc::clone(&shared.space.is_full_in_cluster),
             };
             tasks.start(cluster, shared);
         }
         if leadership.voters() == [BTreeSet::from([node_id])] {
-            bootstrap::elect_self(&raft, node_id, &terms).await?;
+            bootstrap::elect_self(&raft, node_id, incarnation).await?;
         }
         let peers = cluster.as_ref().filter(|_| is_rejoining).map(|cluster| Peers {
             link: &cluster.link,
@@ -299,7 +292,7 @@ impl Parts {
             join: cluster.join.clone(),
         });
         let catching_up =
-            bootstrap::catch_up(&raft, link.as_ref(), &contact, &mut leadership, &published);
+            bootstrap::catch_up(&raft, link.as_ref(), &quorum, &mut leadership, &published);
         let rejoining = OptionFuture::from(peers.map(|peers| async move { peers.rejoin().await }));
         tokio::try_join!(rejoining.map(Option::transpose), catching_up.map(Ok))?;
         published.set_live();
@@ -318,61 +311,28 @@ struct ClusterTasks {
     writer: EntryWriter,
     leadership: Leadership,
     history: HistoryCheck,
-    terms: Terms,
     snapshots: Arc<SnapshotStore>,
     trigger: Arc<Mutex<SnapshotTrigger>>,
-    cluster_is_full: Arc<AtomicBool>,
 }
 
 impl ClusterTasks {
-    /// Starts the tasks that act when the metadata leader is silent.
-    fn watch_leader(&self, cluster: &ClusterOptions, shared: &SharedState, leases: LeaseTimes) {
-        let campaign = Campaign {
-            raft: self.writer.raft.clone(),
-            link: Arc::clone(&cluster.link),
-            leadership: self.leadership.clone(),
-            contact: Arc::clone(&shared.contact),
-            terms: self.terms.clone(),
-        };
-        let elections = Elections {
-            own: self.own,
-            campaign,
-            leadership: self.leadership.clone(),
-            contact: Arc::clone(&shared.contact),
-            timers: cluster.timers,
-        };
-        spawn_owned(elections.run());
-        let isolation = Isolation {
-            link: Arc::clone(&cluster.link),
-            leadership: self.leadership.clone(),
-            contact: Arc::clone(&shared.contact),
-            registration: Arc::clone(&shared.registration),
-            leases,
-        };
-        spawn_owned(isolation.run());
-    }
-
     /// Starts answering other members, sending heartbeats, and the controller.
     fn start(self, cluster: &ClusterOptions, shared: SharedState) {
         let link = &cluster.link;
         link.set_address(self.own, &cluster.address);
         network::learn_addresses(link, self.own, &self.leadership.membership());
-        let leases = LeaseTimes::new(cluster);
-        let LeaseTimes { interval, session, grace, .. } = leases;
-        let raft = self.writer.raft.clone();
-        self.watch_leader(cluster, &shared, leases);
+        let (timeouts, raft) = (cluster.timeouts(), self.writer.raft.clone());
+        let Timeouts { interval, session, .. } = timeouts;
         let controller = Arc::new(ActiveController {
             own: self.own,
             writer: self.writer,
-            leadership: self.leadership.clone(),
-            contact: Arc::clone(&shared.contact),
+            leadership: self.leadership,
+            quorum: Arc::clone(&shared.quorum),
             published: Arc::clone(&shared.queue.published),
             session,
             voters: cluster.voters,
             incarnation: shared.queue.incarnation,
-            liveness: Mutex::new(Liveness::new(interval, session, grace)),
-            reach: Mutex::new(Reach::new(self.own, session)),
-            fenced_callers: Mutex::default(),
+            liveness: Mutex::new(Liveness::new(interval, session, timeouts.grace())),
             full: Mutex::default(),
             journals: Mutex::default(),
             clocks: Mutex::default(),
@@ -382,7 +342,7 @@ impl ClusterTasks {
             raft: raft.clone(),
             link: Arc::clone(link),
             controller: Arc::clone(&controller),
-            contact: Arc::clone(&shared.contact),
+            quorum: Arc::clone(&shared.quorum),
             lease: cluster.timers.election(self.own).1,
             history: Arc::new(self.history),
             snapshots: self.snapshots,
@@ -390,33 +350,20 @@ impl ClusterTasks {
         };
         service.start(link);
         let processes = ProcessEvents {
-            raft: raft.clone(),
             events: link.process_events(),
             controller: Arc::clone(&controller),
-            suspects: shared.suspects,
+            suspects: Arc::clone(&shared.suspects),
         };
         spawn_owned(processes.run());
-        let heartbeats = Heartbeats {
-            own: self.own,
+        let driver = QuorumDriver {
             raft,
             link: Arc::clone(link),
-            leadership: self.leadership,
             controller: Arc::clone(&controller),
-            contact: shared.contact,
-            queue: shared.queue,
+            shared,
             trigger: self.trigger,
-            interval,
-            session,
-            registration: shared.registration,
-            last_live: shared.last_live,
-            deletion_clock: shared.deletion_clock,
-            journal_sequence: shared.journal_sequence,
-            journal_writing: shared.journal_writing,
-            write_age: Duration::ZERO,
-            useless_since: None,
-            cluster_is_full: self.cluster_is_full,
+            timeouts,
         };
-        spawn_owned(heartbeats.run());
+        spawn_owned(Arc::new(driver).run());
         controller.start(link);
     }
 }
@@ -450,7 +397,7 @@ async fn join_or_initialize(
     node_id: u64,
     member: &Member,
     cluster: Option<&ClusterOptions>,
-    terms: &Terms,
+    incarnation: Uuid,
 ) -> Result<bool, MetadataError> {
     let failed = |error: &dyn std::fmt::Display| bootstrap::failed(error);
     if !raft.is_initialized().await.map_err(|error| failed(&error))? {
@@ -485,7 +432,7 @@ async fn join_or_initialize(
     }
     if cluster.is_some_and(|cluster| known.address != cluster.address) {
         let nodes = BTreeMap::from([(node_id, member.clone())]);
-        bootstrap::elect_self(raft, node_id, terms).await?;
+        bootstrap::elect_self(raft, node_id, incarnation).await?;
         let change = openraft::ChangeMembers::SetNodes(nodes);
         raft.change_membership(change, true).await.map_err(|error| failed(&error))?;
     }

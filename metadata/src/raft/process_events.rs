@@ -11,12 +11,10 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 use super::active_controller::ActiveController;
-use super::campaign::raise_term;
 use super::suspects::Suspects;
-use super::types::Raft;
+use crate::quorum::Event;
 
 pub(super) struct ProcessEvents {
-    pub(super) raft: Raft,
     pub(super) events: broadcast::Receiver<ProcessEvent>,
     pub(super) controller: Arc<ActiveController>,
     pub(super) suspects: Arc<Suspects>,
@@ -35,7 +33,7 @@ impl ProcessEvents {
             };
             match event {
                 ProcessEvent::Suspected(node) => {
-                    let (id, now) = (broker_id(node), self.controller.contact.now());
+                    let (id, now) = (broker_id(node), self.controller.quorum.now());
                     let topology = self.controller.published.topology();
                     if let Some(incarnation) = self.suspects.add(id, &topology, now) {
                         suspected.insert(node, incarnation);
@@ -50,20 +48,10 @@ impl ProcessEvents {
                         tracing::info!(node, "the process of a broker has exited");
                         self.controller.report_ended(broker_id(node), incarnation);
                     }
-                    self.end_lease(node).await;
+                    self.controller.quorum.handle(Event::ProcessEnded(node));
                 }
             }
         }
-    }
-
-    /// A leader whose process has exited needs no protection from other candidates.
-    async fn end_lease(&self, node: NodeId) {
-        let leader = self.controller.leadership.leader();
-        let Some(leader) = leader.filter(|leader| leader.node_id == node) else {
-            return;
-        };
-        raise_term(&self.raft, leader.term + 1).await;
-        self.controller.contact.set_leader_ended(leader.term);
     }
 }
 

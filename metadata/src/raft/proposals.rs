@@ -12,7 +12,7 @@ use strandline_transport::Link;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::entry_timestamps::EntryTimestamps;
-use super::leadership::{Leader, Leadership};
+use super::leadership::Leadership;
 use super::messages::Request;
 use super::network;
 use super::pending_proposals::{AnswerSender, PendingProposal, PendingProposals};
@@ -21,6 +21,7 @@ use crate::command::batch::{self, COMMANDS_MAX, GATHER_BYTES, NumberedCommand};
 use crate::command::{ProposerId, grows};
 use crate::error::ProposeError;
 use crate::fatal::fatal;
+use crate::quorum::Leader;
 use crate::records::{ProposeAnswer, ProposeRequest};
 
 /// Proposals that wait for an entry.

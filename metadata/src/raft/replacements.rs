@@ -14,7 +14,7 @@ impl ActiveController {
     pub(super) async fn replace_lost_brokers(self: Arc<Self>) {
         loop {
             tokio::time::sleep(INTERVAL).await;
-            if !self.contact.has_leader_lease(&self.leadership) {
+            if !self.has_leader_lease() {
                 continue;
             }
             // The vote is removed second, because a node that has left the group cannot return

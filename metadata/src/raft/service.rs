@@ -10,16 +10,15 @@ use strandline_supervisor::host::file_io;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Service, Stream};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
 
 use super::active_controller::ActiveController;
-use super::campaign::pre_vote;
-use super::leader_contact::LeaderContact;
-use super::leadership::Leader;
 use super::messages::{self, Request};
 use super::other_history::HistoryCheck;
+use super::quorum_handle::Quorum;
 use super::state_machine;
+use super::terms::pre_vote;
 use super::types::{Raft, Vote};
+use crate::quorum::{Event, Leader, QuorumState};
 use crate::records::*;
 use crate::snapshot::{SnapshotStore, StoredSnapshot};
 
@@ -35,7 +34,7 @@ pub(super) struct PeerService {
     pub(super) raft: Raft,
     pub(super) link: Arc<dyn Link>,
     pub(super) controller: Arc<ActiveController>,
-    pub(super) contact: Arc<LeaderContact>,
+    pub(super) quorum: Arc<Quorum>,
     /// How long this node refuses votes after it has heard the leader.
     pub(super) lease: Duration,
     pub(super) snapshots: Arc<SnapshotStore>,
@@ -100,7 +99,7 @@ impl PeerService {
         let answer = match request {
             // Each of these would be written to the log.
             Request::AppendRequest(_) | Request::VoteRequest(_) | Request::ProposeRequest(_)
-                if self.contact.is_withdrawn() =>
+                if self.quorum.read(|state, _| state.is_withdrawn()) =>
             {
                 return Ok(None);
             }
@@ -111,7 +110,7 @@ impl PeerService {
                     return Ok(None);
                 }
                 let LeaderId { term, node_id } = request.vote.leader_id;
-                self.contact.hear_leader_of(Leader { node_id, term });
+                self.quorum.handle(Event::LeaderRequest(Leader { node_id, term }));
                 let Ok(response) = self.raft.append_entries(request).await else {
                     return Ok(None);
                 };
@@ -122,7 +121,7 @@ impl PeerService {
                     return Ok(None);
                 };
                 if answer.granted {
-                    self.contact.expect_leader();
+                    self.quorum.handle(Event::VoteGranted);
                 }
                 encode(&answer)
             }
@@ -151,9 +150,13 @@ impl PeerService {
         let mut has_leader = self.has_leader().await?;
         // The candidate may have heard of the leader's end a moment before this node. A refusal
         // would delay the election by a whole round, so wait briefly for the same news.
-        if has_leader
-            && timeout(LEADER_EXIT_NOTICE_TIMEOUT, self.contact.leader_ended()).await.is_ok()
-        {
+        if has_leader {
+            let end = self.quorum.now() + LEADER_EXIT_NOTICE_TIMEOUT;
+            let left = |state: &QuorumState, now| match state.has_leader_ended() {
+                true => Duration::ZERO,
+                false => end.saturating_sub(now),
+            };
+            self.quorum.wait(left).await;
             has_leader = self.has_leader().await?;
         }
         let response = self.raft.vote(if has_leader { pre_vote() } else { request }).await.ok()?;
@@ -188,7 +191,7 @@ impl PeerService {
     /// Receives a snapshot. It is durable before Raft knows of it, so that a crash at any moment finds either the old log
     /// or the new snapshot.
     async fn snapshot(&self, stream: &mut Stream) -> Result<(), LinkError> {
-        if self.contact.is_withdrawn() {
+        if self.quorum.read(|state, _| state.is_withdrawn()) {
             return Ok(());
         }
         let _one = self.snapshots.replacing.lock().await;

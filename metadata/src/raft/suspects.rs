@@ -10,7 +10,7 @@ use std::time::Duration;
 use strandline_protocol::codec::Uuid;
 use tokio::sync::watch;
 
-use super::leader_contact::LeaderContact;
+use super::quorum_handle::Quorum;
 use crate::image::Topology;
 use crate::published::Published;
 
@@ -62,12 +62,12 @@ impl Suspects {
     }
 
     /// Waits until it is decided of all suspects whether they are gone.
-    pub(crate) async fn wait(&self, published: &Published, contact: &LeaderContact) {
+    pub(crate) async fn wait(&self, published: &Published, quorum: &Quorum) {
         if self.0.borrow().is_empty() {
             return;
         }
         let (mut changed, mut applied) = (self.0.subscribe(), published.watch());
-        while let Some(left) = self.undecided(&published.topology(), contact.now()) {
+        while let Some(left) = self.undecided(&published.topology(), quorum.now()) {
             tokio::select! {
                 () = tokio::time::sleep(left) => {}
                 // An error means that the node stops.

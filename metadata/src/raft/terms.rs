@@ -7,14 +7,19 @@
 //!
 //! A snapshot replaces the entries with their ids. It therefore names the first entry of each term.
 
-use openraft::error::Fatal;
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use strandline_protocol::Uuid;
 
-use super::campaign::raise_term;
 use super::messages;
-use super::types::{LogId, Raft};
+use super::types::{LogId, Raft, Vote};
 use crate::records::RaftLogId;
 use crate::snapshot::{Header, SnapshotStore};
+
+/// No node has this id, so a vote for it elects nobody.
+const NO_NODE: u64 = 0;
+
+/// No log gets as long.
+const NO_INDEX: u64 = u64::MAX - 1;
 
 /// The first term that has an upper half. The logs of levels below 9 have smaller ones.
 const WIDE: u64 = 1 << u32::BITS;
@@ -41,26 +46,43 @@ fn skip(term: u64, random: u32) -> u64 {
     (epoch(term) + 1) * WIDE + u64::from(random)
 }
 
-/// Chooses the terms in which this process is a candidate.
-#[derive(Debug, Clone)]
-pub(super) struct Terms {
-    random: u32,
+/// The term from which the process with this random id starts an election after `term`.
+pub(crate) fn next(term: u64, Uuid([.., a, b, c, d]): Uuid) -> u64 {
+    skip(term, u32::from_be_bytes([a, b, c, d]))
 }
 
-impl Terms {
-    /// `incarnation` is the random id of this process.
-    pub(super) fn new(incarnation: Uuid) -> Self {
-        let [.., a, b, c, d] = incarnation.0;
-        Self { random: u32::from_be_bytes([a, b, c, d]) }
+/// Moves this node to `term` if its own is lower, which also ends the lease of its leader. A
+/// candidate then starts an election in the next term.
+///
+/// openraft 0.9 has no call for the first step. It accepts the vote of an AppendEntries request
+/// without checking the lease, so this forges one that follows an entry which no log has.
+pub(super) async fn raise(raft: &Raft, term: u64, is_candidate: bool) {
+    let vote = Vote::new(term, NO_NODE);
+    let nothing = AppendEntriesRequest {
+        vote,
+        prev_log_id: Some(LogId::new(vote.leader_id, NO_INDEX)),
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    // An error means that the group has stopped.
+    if raft.append_entries(nothing).await.is_ok() && is_candidate {
+        drop(raft.trigger().elect().await);
     }
+}
 
-    /// Starts an election in a term after this node's own.
-    #[expect(clippy::result_large_err, reason = "openraft's error type")]
-    pub(super) async fn elect(&self, raft: &Raft) -> Result<(), Fatal<u64>> {
-        let own = raft.server_metrics().borrow().vote.leader_id.term;
-        raise_term(raft, skip(own, self.random)).await;
-        raft.trigger().elect().await
-    }
+/// What openraft may learn from the vote in a response to a request that was sent with `own`.
+///
+/// A node with an older disk can be told of a later term in which it has led. openraft would
+/// continue as the candidate or leader of that term, so it gets the term alone.
+pub(super) fn without_forgotten_vote(answered: Vote, own: &Vote) -> Vote {
+    let (answered_id, own_id) = (answered.leader_id, own.leader_id);
+    let is_forgotten = answered_id.node_id == own_id.node_id && answered_id.term > own_id.term;
+    if is_forgotten { Vote::new(answered_id.term, NO_NODE) } else { answered }
+}
+
+/// A request that every voter refuses, and answers with its term and the end of its log.
+pub(super) fn pre_vote() -> VoteRequest<u64> {
+    VoteRequest { vote: Vote::new(0, NO_NODE), last_log_id: None }
 }
 
 /// The first entries of the latest terms, in ascending order.
@@ -97,7 +119,6 @@ impl TermStarts {
 
 #[cfg(test)]
 mod tests {
-    use super::super::types::Vote;
     use super::*;
 
     #[test]

@@ -1,15 +1,14 @@
-//! Graceful leadership transfer: stop appends, wait for the in-sync replicas, propose the successor. Clients try again at the
-//! new leader, so that applications see no error.
+//! Gives up leaderships: stops the appends, waits for the successor, and proposes it. Clients try again
+//! at the new leader, so that applications see no error.
 //!
 //! | cause | successor |
 //! |---|---|
-//! | controlled shutdown of this broker | the next in-sync replica |
-//! | reassignment away from the leader, or a requested preferred election | the one that the metadata names |
-//! | the preferred replica has been in sync for a while, with `auto.leader.rebalance.enable` | the same: this broker requests the election |
-//! | this broker's disk is full | the next in-sync replica with space: see `full_disk` |
-//! | this broker's disk is slow | the next in-sync replica: see `slow_disk` |
+//! | a reassignment away from the leader, or a preferred election | the one that the metadata names |
 //! | this broker has restarted, and an in-sync follower has more records, or none reaches it | that follower, or the next one: see `restart_check` |
-//! | no follower reaches this broker | the one that was last in sync: see `unreachable_leader` |
+//! | this broker's disk is full, it is set aside, or its followers do not reach it | see `unfit_leader` |
+//! | this broker cannot serve the log | the next in-sync replica |
+//!
+//! A broker that shuts down or steps aside loses all its leaderships in one entry of the metadata.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -17,15 +16,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::OptionFuture;
 use futures::stream::{self, FuturesUnordered};
-use strandline_metadata::records::{ElectLeader, HandOver};
-use strandline_metadata::{NO_BROKER, PartitionRegistration, ProposeError, Refusal, Topology};
+use strandline_metadata::records::{AlterPartition, ElectLeader, HandOver, InSyncReplica};
+use strandline_metadata::{NO_BROKER, PartitionRegistration, ProposeError, Topology};
 use strandline_protocol::TopicPartition;
 use strandline_settings::broker_settings::LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS;
 use strandline_supervisor::{Backoff, Job};
 
 use super::partition::Partition;
 use super::replication::Replication;
+use super::restart_check::next_in_turn;
 
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -33,7 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Producers wait during a transfer. If it takes longer, the leader stays and tries again with twice the timeout: disks may be
 /// slow.
 const TRANSFER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
-const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
+pub(super) const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How often a preferred replica must be seen in sync before it leads again.
@@ -42,12 +43,23 @@ const STABILITY_CHECKS: u32 = 60;
 /// Concurrent transfers share entries of the metadata log.
 pub(super) const CONCURRENT_TRANSFERS: usize = 100;
 
+/// A leadership that this broker gives up.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Transfer {
+    pub(super) tp: TopicPartition,
+    pub(super) leader_epoch: i32,
+    pub(super) successor: i32,
+    /// How long producers wait until the successor has all records and leads. `None` if it cannot get
+    /// them from this broker, so that only the committed ones are kept.
+    pub(super) timeout: Option<Duration>,
+}
+
 impl Replication {
     /// Stops appends and waits until the in-sync replicas have all records, so that they can lead after the shutdown.
     pub async fn prepare_controlled_shutdown(&self) {
         let replicated = async {
             let all = || self.partitions().all().into_iter();
-            while all().filter(|partition| partition.stop_appends_for_shutdown()).count() > 0 {
+            while all().filter(|partition| partition.close_appends()).count() > 0 {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
@@ -78,11 +90,10 @@ impl Replication {
         while let Some(partition) = self.partitions().get(&tp)
             && let Some(successor) = partition.successor()
         {
-            let is_wanted = || partition.is_transferring_to(successor);
-            if !self
-                .transfer_leadership(&partition, successor, timeouts.next_pause(), is_wanted)
-                .await
-            {
+            let leader_epoch = partition.elected_epoch().unwrap_or(-1);
+            let transfer =
+                Transfer { tp, leader_epoch, successor, timeout: Some(timeouts.next_pause()) };
+            if self.transfer(transfer, Partition::is_transferring_to).await.is_err() {
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
@@ -140,59 +151,73 @@ impl Replication {
         })
     }
 
-    /// The partitions that this broker leads, with their in-sync followers in order of preference.
-    pub(super) fn led_with_followers(&self) -> Vec<(TopicPartition, Vec<i32>)> {
-        let (topology, own) = (self.metadata().topology(), self.node_id());
-        let replicated =
-            self.transferable(&topology).filter(|(_, partition)| partition.isr.len() > 1);
-        let led = replicated.map(|(tp, partition)| {
-            let replicas = partition.replicas.iter().copied();
-            (tp, replicas.filter(|id| *id != own && partition.isr.contains(id)).collect())
+    /// Gives a leadership that this broker cannot serve to the next in-sync replica, if there is one.
+    pub(super) fn abdicate(self: &Arc<Self>, tp: TopicPartition, of: &PartitionRegistration) {
+        let Some(successor) = next_in_turn(self.node_id(), of.isr.iter().copied()) else { return };
+        let transfer = Transfer { tp, leader_epoch: of.leader_epoch, successor, timeout: None };
+        let this = Arc::clone(self);
+        self.spawn("abdication", async move {
+            // After a refusal the partition has changed, and the applier decides again.
+            while let Err(error) = this.transfer(transfer, |_, _| true).await
+                && !matches!(error, ProposeError::Refused(_))
+            {
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
         });
-        led.collect()
     }
 
-    /// Transfers a leadership that this broker's disk cannot serve. Producers get little from it
-    /// anyway, so a long wait costs them nothing.
-    pub(super) async fn shed(&self, tp: TopicPartition, successor: i32) -> bool {
-        let Some(partition) = self.partitions().get(&tp) else { return false };
-        let is_wanted = || partition.has_in_sync_follower(successor);
-        self.transfer_leadership(&partition, successor, TRANSFER_TIMEOUT_MAX, is_wanted).await
-    }
-
-    /// Makes an in-sync replica the leader of a partition. Returns whether it leads now. The wait for that
-    /// replica ends early if `is_wanted` becomes false.
-    async fn transfer_leadership(
+    /// Makes another replica the leader. The wait for it ends early if `is_wanted` becomes false.
+    pub(super) async fn transfer(
         &self,
-        partition: &Partition,
-        successor: i32,
-        timeout: Duration,
-        is_wanted: impl Fn() -> bool + Send + Sync,
-    ) -> bool {
-        let Some(leader_epoch) = partition.stop_appends() else {
-            return false;
-        };
-        let tp = partition.topic_partition();
-        let command =
-            HandOver { topic_id: tp.topic_id, partition: tp.partition, leader_epoch, successor };
+        transfer: Transfer,
+        is_wanted: fn(&Partition, i32) -> bool,
+    ) -> Result<(), ProposeError> {
+        let Transfer { tp, successor, timeout, .. } = transfer;
+        let pause = self.partitions().get(&tp).and_then(|partition| partition.pause_appends());
         let transferred = async {
-            while !partition.is_ready_for(successor) {
-                if !is_wanted() {
-                    return Err(ProposeError::Refused(Refusal::IneligibleReplica));
+            while let Some(pause) = pause.as_ref().filter(|_| timeout.is_some())
+                && !pause.partition.is_ready_for(successor)
+            {
+                if !is_wanted(&pause.partition, successor) {
+                    return Err(ProposeError::TimedOut);
                 }
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
-            self.metadata().propose(command).await
+            self.appoint(transfer).await
         };
         // If the change is committed after that, nothing is lost: the successor is in sync.
-        let transferred = tokio::time::timeout(timeout, transferred).await;
-        if !matches!(transferred, Ok(Ok(_))) {
-            tracing::debug!(partition = %tp, successor, ?transferred, "cannot transfer the leadership now");
-            partition.resume_appends(leader_epoch);
-            return false;
-        }
+        let transferred = tokio::time::timeout(timeout.unwrap_or(Duration::MAX), transferred).await;
+        transferred.unwrap_or(Err(ProposeError::TimedOut)).inspect_err(|error| {
+            tracing::debug!(partition = %tp, successor, %error, "cannot transfer the leadership now");
+        })?;
         self.partitions().applied(self.metadata().topology().index).await;
-        true
+        Ok(())
+    }
+
+    /// Only an in-sync replica can be appointed, so an eligible one is admitted first. Both changes
+    /// are proposed at once, because the leader would remove it again in between.
+    async fn appoint(&self, transfer: Transfer) -> Result<(), ProposeError> {
+        let Transfer {
+            tp: TopicPartition { topic_id, partition }, leader_epoch, successor, ..
+        } = transfer;
+        let (metadata, topology) = (self.metadata(), self.metadata().topology());
+        let member = |broker_id: i32| {
+            let incarnation = topology.brokers.get(&broker_id)?.incarnation;
+            Some(InSyncReplica { broker_id, incarnation })
+        };
+        let registered = topology.partition(&topic_id, partition);
+        let admitted = registered.filter(|it| it.eligible.contains(&successor)).map(|it| {
+            metadata.propose(AlterPartition {
+                topic_id,
+                partition,
+                leader_epoch,
+                partition_epoch: it.partition_epoch,
+                isr: it.isr.iter().copied().chain([successor]).filter_map(member).collect(),
+                ..Default::default()
+            })
+        });
+        let appointed = metadata.propose(HandOver { topic_id, partition, leader_epoch, successor });
+        futures::future::join(OptionFuture::from(admitted), appointed).await.1.map(drop)
     }
 }
 

@@ -42,7 +42,6 @@ mod event_log;
 pub mod follower;
 mod follower_session;
 mod from_leader;
-mod full_disk;
 mod high_watermarks;
 pub mod leader;
 mod leadership_transfer;
@@ -72,7 +71,7 @@ mod to_follower;
 mod topic;
 mod traffic;
 mod transaction_markers;
-mod unreachable_leader;
+mod unfit_leader;
 mod visits;
 
 pub use applier::Applier;

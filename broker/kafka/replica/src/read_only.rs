@@ -12,7 +12,7 @@ use crate::{Leadership, Partition, Partitions};
 impl Partition {
     /// Serves consumers, and takes no records of producers.
     pub fn lead_read_only(&self, registration: &PartitionRegistration) {
-        self.stop_appends_for_shutdown();
+        self.close_appends();
         let leadership = Leadership {
             node_id: registration.leader,
             leader_epoch: registration.leader_epoch,

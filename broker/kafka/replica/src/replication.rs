@@ -10,8 +10,8 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::{Mutex, MutexGuard};
 use strandline_carrier::Carriers;
-use strandline_metadata::records::{DisputeLeader, HandOver};
-use strandline_metadata::{Metadata, PartitionRegistration, ProposeError};
+use strandline_metadata::records::DisputeLeader;
+use strandline_metadata::{Metadata, ProposeError};
 use strandline_metrics::ZoneTraffic;
 use strandline_protocol::clock::Clock;
 use strandline_protocol::{TopicPartition, Uuid};
@@ -31,7 +31,6 @@ use super::leader::{Event, IsrProposal};
 use super::partitions::Partitions;
 use super::push_compression::Saving;
 use super::reach::Failures;
-use super::restart_check::next_in_turn;
 use super::slow_disk::DiskJudge;
 use super::throttle::Throttles;
 use super::to_follower::FollowerStream;
@@ -50,8 +49,6 @@ const PROPOSALS_MAX: usize = 1_000;
 
 /// Number of checks for lagging followers per `replica.lag.time.max.ms`.
 const TICKS: u32 = 6;
-
-const ABDICATION_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// What replication uses, and where it counts that.
 #[derive(Debug)]
@@ -153,15 +150,18 @@ impl Replication {
                 .supervisor
                 .spawn_job(PREFERRED_LEADERS, |job| this().elect_preferred_leaders(job));
         }
-        replication.spawn("full_disk_transfers", this().transfer_leaderships_while_full());
+        replication.spawn("unfit_leader", this().transfer_while_unfit());
         replication.spawn("reach_requests", this().serve_reach_requests());
         replication.spawn("peer_probes", this().watch_peers());
         replication.spawn("slow_disk", this().watch_disk());
-        replication.spawn("unreachable_transfers", this().hand_over_while_unreachable());
         replication
     }
 
-    fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+    pub(super) fn spawn(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
         self.supervisor.spawn(name, Phase::Replication, task);
     }
 
@@ -384,23 +384,6 @@ impl Replication {
             if let Err(error) = disputed.await {
                 // The next session with the leader, if there is one, ends in the same way.
                 tracing::warn!(partition = %tp, %error, "cannot replace the leader yet");
-            }
-        });
-    }
-
-    /// Gives a leadership that this broker cannot serve to the next in-sync replica, if there is one.
-    pub(super) fn abdicate(&self, tp: TopicPartition, registration: &PartitionRegistration) {
-        let (metadata, leader_epoch) = (self.metadata.clone(), registration.leader_epoch);
-        let TopicPartition { topic_id, partition } = tp;
-        let isr = registration.isr.iter().copied();
-        let Some(successor) = next_in_turn(self.node_id, isr) else { return };
-        self.spawn("abdication", async move {
-            let command = HandOver { topic_id, partition, leader_epoch, successor };
-            // After a refusal the partition has changed, and the applier decides again.
-            while let Err(error) = metadata.propose(command.clone()).await
-                && !matches!(error, ProposeError::Refused(_))
-            {
-                tokio::time::sleep(ABDICATION_RETRY_DELAY).await;
             }
         });
     }

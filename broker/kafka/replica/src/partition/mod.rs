@@ -7,6 +7,7 @@ mod leading;
 mod packing;
 mod recovering;
 mod stopping;
+mod writes;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -28,6 +29,8 @@ use tokio::sync::Notify;
 
 use self::disk_space::DiskSpace;
 pub use self::recovering::RecoveringLog;
+pub(crate) use self::writes::AppendPause;
+use self::writes::WriteGate;
 use super::epoch_history::EpochHistory;
 use super::event_log::PartitionEvent;
 use super::follower::Follower;
@@ -71,12 +74,10 @@ pub enum Acks {
 
 const NOT_LEADING: i32 = -1;
 
-/// No longer accepts records in any leader epoch.
-const ALL_EPOCHS: i32 = i32::MAX;
-
 #[derive(Debug, Default)]
 struct State {
     replica: Replica,
+    gate: WriteGate,
     /// The stream from the leader that this broker follows.
     leader_stream: Option<Arc<LeaderStream>>,
     /// acks=1: waits until the batch is durable here.
@@ -123,12 +124,6 @@ pub struct Partition {
     high_watermark: AtomicI64,
     state: Mutex<State>,
     fetches: Mutex<FetchPurgatory>,
-    /// No appends up to this leader epoch, because another broker is to lead.
-    appends_stopped_epoch: AtomicI32,
-    /// The end offset of a newer history in the object store; 0 if there is none.
-    stored_ahead_end: AtomicI64,
-    /// It was restored with fewer replicas than `min.insync.replicas`, and waits for more.
-    lacks_replicas: AtomicBool,
     /// Some damaged records have no known copy.
     has_lost_records: AtomicBool,
     /// Another copy of the log needs this one to be compacted up to this offset.
@@ -174,9 +169,6 @@ impl Partition {
             log,
             state: Mutex::new(State { replica, ..State::default() }),
             fetches: Mutex::default(),
-            appends_stopped_epoch: AtomicI32::new(NOT_LEADING),
-            stored_ahead_end: AtomicI64::new(0),
-            lacks_replicas: AtomicBool::new(false),
             has_lost_records: AtomicBool::new(false),
             wanted_clean_end: AtomicI64::new(0),
             wants_clean_start: Default::default(),
@@ -214,12 +206,6 @@ impl Partition {
     pub fn leader_epoch(&self) -> Option<i32> {
         let epoch = self.leader_epoch.load(Ordering::Acquire);
         (epoch != NOT_LEADING).then_some(epoch)
-    }
-
-    /// Whether this broker leads it, and does not hand it over.
-    pub fn takes_appends(&self) -> bool {
-        self.leader_epoch.load(Ordering::Acquire)
-            > self.appends_stopped_epoch.load(Ordering::Acquire)
     }
 
     /// When this broker last took the leadership over from another one, by the monotonic clock.
@@ -264,29 +250,6 @@ impl Partition {
     /// False on followers.
     pub fn is_under_replicated(&self) -> bool {
         self.with_leader(Leader::is_under_replicated)
-    }
-
-    /// False on followers.
-    pub fn is_under_min_isr(&self) -> bool {
-        let lacks_replicas = self.lacks_replicas.load(Ordering::Relaxed);
-        self.with_leader(|leader| lacks_replicas || !leader.has_min_isr())
-    }
-
-    /// Rejects `acks=all` without stopping the high watermark, so that restored records can be read.
-    pub(super) fn set_lacks_replicas(&self, lacks_replicas: bool) {
-        self.lacks_replicas.store(lacks_replicas, Ordering::Relaxed);
-    }
-
-    /// Rejects records while the log ends below `end_offset`, because a newer history in the object
-    /// store has used these offsets. 0 accepts records again.
-    pub fn set_stored_ahead(&self, end_offset: i64) {
-        self.stored_ahead_end.store(end_offset, Ordering::Relaxed);
-    }
-
-    /// Whether new records would reuse offsets of a newer history in the object store.
-    pub fn is_behind_store(&self) -> bool {
-        let end_offset = self.stored_ahead_end.load(Ordering::Relaxed);
-        end_offset > 0 && self.log.log_end_offset() < end_offset
     }
 
     /// Whether readers that meet damage get an error that they do not retry.
@@ -360,17 +323,10 @@ impl Partition {
         log_append_time: Option<i64>,
         wait: (&Arc<DelayedProduce>, usize),
     ) -> Result<Appended, ErrorCode> {
-        let epoch = self.leader_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        if self.is_behind_store() {
-            return Err(ErrorCode::KafkaStorageError);
-        }
         // Followers are half a second behind then, and a crash would lose that much.
         let is_delayed = acks == Acks::Leader && self.topic.config().replicates_through_store;
         let acks = if is_delayed { Acks::All } else { acks };
-        let lacks_replicas = self.lacks_replicas.load(Ordering::Relaxed);
-        if acks == Acks::All && (lacks_replicas || !self.with_leader(Leader::has_min_isr)) {
-            return Err(ErrorCode::NotEnoughReplicas);
-        }
+        let epoch = self.admit(acks)?;
         let appended = self.log.append(batch, epoch, origin, log_append_time);
         let appended = appended.map_err(|error| self.append_error(&error))?;
         self.wait(acks, (epoch, appended.end_offset), wait);
@@ -382,8 +338,7 @@ impl Partition {
     /// # Errors
     /// Nothing was appended: see [`AppendError`].
     pub fn append_linked(&self, link: &str, batch: Bytes) -> Result<Appended, AppendError> {
-        let epoch = self.leader_epoch().filter(|_| !self.is_behind_store());
-        let epoch = epoch.ok_or(AppendError::NotLeader)?;
+        let epoch = self.admit(Acks::Leader).map_err(|_| AppendError::NotLeader)?;
         if self.topic.config().active_link() != Some(link) {
             return Err(AppendError::Closed);
         }
@@ -486,7 +441,7 @@ impl Partition {
             return self.stop_leading(&mut state);
         }
         // First: nothing of a former epoch enters the log after the end at which this one begins.
-        if self.appends_stopped_epoch.load(Ordering::Acquire) < leadership.leader_epoch {
+        if state.gate.is_open_in(leadership.leader_epoch) {
             self.log.lead(leadership.leader_epoch);
         }
         if state.replica.lead(leadership, self.ends(), now) {
@@ -514,44 +469,6 @@ impl Partition {
         }
         self.wake_fetches();
         leader_stream.begin_session(self.topic_partition);
-    }
-
-    /// Returns whether the next leader may still lack records.
-    pub(super) fn stop_appends_for_shutdown(&self) -> bool {
-        let state = self.state.lock();
-        if self.appends_stopped_epoch.swap(ALL_EPOCHS, Ordering::AcqRel) != ALL_EPOCHS {
-            self.log.follow();
-            state.reroute_followers();
-        }
-        let end = self.log.log_end_offset();
-        let leader = state.replica.leader();
-        leader.is_some_and(|leader| leader.has_successor() && leader.high_watermark() < end)
-    }
-
-    /// Ends appends in this leader epoch, so that another broker can lead. Returns the epoch, `None` on a follower.
-    pub(super) fn stop_appends(&self) -> Option<i32> {
-        let state = self.state.lock();
-        let leader = state.replica.leader()?;
-        self.appends_stopped_epoch.fetch_max(leader.leader_epoch(), Ordering::AcqRel);
-        self.log.follow();
-        state.reroute_followers();
-        Some(leader.leader_epoch())
-    }
-
-    /// Accepts records again after [`stop_appends`](Self::stop_appends): nobody else leads.
-    pub(super) fn resume_appends(&self, leader_epoch: i32) {
-        let state = self.state.lock();
-        let leads = state.replica.leader().is_some_and(|l| l.leader_epoch() == leader_epoch);
-        let (closed, open) = (leader_epoch, NOT_LEADING);
-        let opened = self.appends_stopped_epoch.compare_exchange(
-            closed,
-            open,
-            Ordering::AcqRel,
-            Ordering::Relaxed,
-        );
-        if leads && opened.is_ok() {
-            self.log.lead(leader_epoch);
-        }
     }
 
     /// Whether a replica has all records, and producers all acknowledgements that they can get.
@@ -635,14 +552,15 @@ impl Partition {
         }
         let durable = leader.local_durable();
         // A read-only replica, which takes no appends, resets its log while it leads.
-        let is_safe = high_watermark <= durable.max(self.high_watermark()) || !self.takes_appends();
+        let is_safe =
+            high_watermark <= durable.max(self.high_watermark()) || !self.takes_appends_in(&state);
         let describe = || format!("I6: the high watermark passes the durable records: {leader:?}");
         if let Err(violation) = invariant::check(is_safe, describe) {
             drop(state);
             return self.stop(violation);
         }
         debug_assert!(
-            high_watermark <= self.log.log_end_offset() || !self.takes_appends(),
+            high_watermark <= self.log.log_end_offset() || !self.takes_appends_in(&state),
             "I6: the high watermark {high_watermark} is beyond the log"
         );
         debug_assert!(

@@ -9,7 +9,6 @@ mod judge;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
 use strandline_metadata::NO_BROKER;
 use strandline_metadata::records::SetConfigs;
 use strandline_settings::own_settings::BALANCER_SLOW_DISK_ENABLE;
@@ -17,8 +16,7 @@ use tokio::time::timeout;
 
 pub(super) use self::judge::DiskJudge;
 pub use self::judge::WriteTimes;
-use super::leadership_transfer::CONCURRENT_TRANSFERS;
-use super::partition::Partition;
+use super::partition::{AppendPause, Partition};
 use super::replication::Replication;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -112,9 +110,9 @@ impl Replication {
         tracing::warn!(write = ?own, ?peers, "the disk is slow: this broker steps aside");
         let has_followers = |partition: &Arc<Partition>| partition.has_followers();
         let led = self.partitions().all().into_iter().filter(has_followers);
-        let stopped: Vec<_> = led.filter_map(|it| Some((it.stop_appends()?, it))).collect();
+        let stopped: Vec<AppendPause> = led.filter_map(|it| it.pause_appends()).collect();
         let replicated = async {
-            while stopped.iter().any(|(_, partition)| partition.is_ahead_of_isr()) {
+            while stopped.iter().any(|pause| pause.partition.is_ahead_of_isr()) {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
@@ -130,14 +128,13 @@ impl Replication {
         self.metadata().set_stepping_aside(true);
         let has_timed_out = timeout(METADATA_TIMEOUT, noted).await.is_err();
         self.metadata().set_stepping_aside(false);
-        stopped.iter().for_each(|(epoch, partition)| partition.resume_appends(*epoch));
+        drop(stopped);
         if has_timed_out {
             // Without a controller, slow writes are better than none.
             tokio::time::sleep(4 * METADATA_TIMEOUT).await;
         }
     }
 
-    /// It may lead again while it is the only in-sync replica, or on request.
     async fn stay_aside(&self) {
         let slow = self.metadata().topology().slow_broker();
         if slow
@@ -145,9 +142,6 @@ impl Replication {
             .is_some_and(|ms| ms < self.metadata().cluster_now_ms())
         {
             self.note(SetConfigs::slow_broker_needed_until(None)).await;
-        }
-        for some in self.led_with_followers().chunks(CONCURRENT_TRANSFERS) {
-            join_all(some.iter().map(|(tp, followers)| self.shed(*tp, followers[0]))).await;
         }
     }
 
