@@ -99,6 +99,9 @@ pub const TIERED_OLDER_TOPICS: i32 = 10;
 pub const INDEPENDENT_CREDENTIALS: i32 = 10;
 /// The metadata records whether the brokers require logins and apply ACLs.
 pub const ENFORCEMENT: i32 = 10;
+/// The broker that is set aside is a record with its cause. Brokers that support this level report
+/// their waits to the controller at any level.
+pub const SLOW_BROKERS: i32 = 10;
 /// `topic forget` compacts records that a table has not read.
 pub const FORGET_PASSES_TABLES: i32 = 10;
 
@@ -128,6 +131,7 @@ pub(crate) fn of_command(command: &Command) -> i32 {
     match command {
         Command::NoteDeletedEnds(_) => LAST_POSITIONS,
         Command::SetEnforcement(_) => ENFORCEMENT,
+        Command::SetSlowBroker(_) => SLOW_BROKERS,
         _ => MIN,
     }
 }
@@ -155,6 +159,6 @@ mod tests {
             !matches!(decoded, Err(DecodeError::UnknownCommand { .. }))
         };
         let count = (0..=u16::MAX).filter(is_known).count();
-        assert_eq!(count, 62, "add the new command to `of_command`, and count it here");
+        assert_eq!(count, 63, "add the new command to `of_command`, and count it here");
     }
 }

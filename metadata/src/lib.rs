@@ -62,7 +62,7 @@ pub use image::schemas::{
     DEFAULT_CONTEXT, Registries, Schemas, SettingKind, Version, join_subject, qualify_subject,
     split_subject, topic_of_subject,
 };
-pub use image::slow_broker::SlowBroker;
+pub use image::slow_broker::{SlowBroker, SlowCause};
 pub use image::table_state::REJECTED_SUFFIX;
 pub use image::table_usage::{commit_bytes_max, tenant_of_key};
 pub use image::{

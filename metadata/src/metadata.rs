@@ -3,6 +3,7 @@
 mod catch_up;
 mod migration;
 mod registration;
+mod silence;
 mod simulated_group;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -312,6 +313,11 @@ impl Metadata {
     /// its disk finishes no write or it is cut off from them.
     pub fn refuses_clients(&self) -> watch::Receiver<bool> {
         self.quorum().refuses_clients.subscribe()
+    }
+
+    /// How long this follower has been storing the leader's last request.
+    pub fn log_write_age(&self) -> Duration {
+        self.inner.shared.log_writing.elapsed(self.quorum().now())
     }
 
     /// Whether the voters are changing, or this node may be about to become one.
@@ -630,6 +636,7 @@ fn shared_state(
         quorum: Arc::new(Quorum::new(options, Arc::clone(clock))),
         journal_sequence: Arc::clone(&options.journal_sequence),
         journal_writing: Arc::clone(&options.journal_writing),
+        log_writing: Arc::default(),
         deletion_clock: Arc::new(DeletionClock::new(
             Arc::clone(clock),
             options.broker_id,

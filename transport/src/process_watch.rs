@@ -61,6 +61,8 @@ pub(crate) struct ProcessWatch {
     watched: Mutex<BTreeSet<NodeId>>,
     /// Second handles of the open connections, for other threads.
     sockets: Mutex<BTreeMap<NodeId, Socket>>,
+    /// Nodes whose UDP port was found closed, and that have not connected since.
+    exited: Mutex<BTreeSet<NodeId>>,
     events: broadcast::Sender<ProcessEvent>,
     is_closed: watch::Sender<bool>,
 }
@@ -74,8 +76,18 @@ impl ProcessWatch {
             runtime,
             watched: Mutex::default(),
             sockets: Mutex::default(),
+            exited: Mutex::default(),
             events: broadcast::channel(EVENTS_MAX).0,
             is_closed: watch::Sender::new(false),
+        });
+        let (forgetting, mut connected) = (Arc::clone(&this), this.shared.connected.subscribe());
+        this.spawn(async move {
+            loop {
+                match connected.recv().await {
+                    Ok(peer) => drop(forgetting.exited.lock().remove(&peer.node)),
+                    Err(_) => forgetting.exited.lock().clear(),
+                }
+            }
         });
         let accepting = Arc::clone(&this);
         this.spawn(async move {
@@ -111,6 +123,33 @@ impl ProcessWatch {
             let this = Arc::clone(self);
             self.spawn(async move { this.follow(node).await });
         }
+    }
+
+    /// Whether the node's kernel reports within this time that nothing listens at `address`.
+    ///
+    /// Outside loopback, Linux sends a host only one ICMP error a second. Once the UDP port was found
+    /// closed, a refused TCP connection therefore shows that it still is. Alone, that would prove
+    /// nothing, because the TCP port is optional.
+    pub(crate) async fn is_gone(
+        &self,
+        node: NodeId,
+        address: SocketAddr,
+        within: Duration,
+    ) -> bool {
+        let has_exited = self.exited.lock().contains(&node);
+        let is_refused = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
+        let probed = async {
+            tokio::select! {
+                refused = wait_until_refused(address) => refused.is_ok(),
+                true = async { TcpStream::connect(address).await.is_err_and(|it| is_refused(&it)) },
+                    if has_exited => true,
+            }
+        };
+        let is_gone = timeout(within, probed).await == Ok(true);
+        if is_gone {
+            self.exited.lock().insert(node);
+        }
+        is_gone
     }
 
     /// Closes all connections.
@@ -163,6 +202,7 @@ impl ProcessWatch {
             let connected = self.shared.addresses.connect(node, Lane::Control, connect);
             if let Ok((address, mut stream)) = connected.await {
                 backoff.reset();
+                self.exited.lock().remove(&node);
                 // There may be no receiver.
                 let _ = self.events.send(ProcessEvent::Alive(node));
                 if let Ok(socket) = SockRef::from(stream.get_ref().0).try_clone() {
@@ -200,7 +240,7 @@ impl ProcessWatch {
     /// Determines whether a process that closed its connection has exited.
     async fn decide(&self, node: NodeId, address: SocketAddr) {
         let _ = self.events.send(ProcessEvent::Suspected(node));
-        let has_ended = refuses(address, PROBE_TIMEOUT).await;
+        let has_ended = self.is_gone(node, address, PROBE_TIMEOUT).await;
         let event = if has_ended { ProcessEvent::Ended(node) } else { ProcessEvent::Alive(node) };
         let _ = self.events.send(event);
     }
@@ -237,11 +277,6 @@ async fn wait_for_end(stream: &mut (impl AsyncRead + Unpin)) -> bool {
             Err(error) => return error.kind() == io::ErrorKind::UnexpectedEof,
         }
     }
-}
-
-/// Whether the remote kernel reports within this time that nothing listens on the port.
-pub(crate) async fn refuses(address: SocketAddr, within: Duration) -> bool {
-    matches!(timeout(within, wait_until_refused(address)).await, Ok(Ok(())))
 }
 
 /// Probes the port. Only a connected UDP socket receives the ICMP error.

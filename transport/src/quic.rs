@@ -29,7 +29,7 @@ use crate::error::LinkError;
 use crate::frame::Stream;
 use crate::handshake::Identity;
 use crate::link::{Incoming, Lane, LaneStatistics, Link, NodeId, ProcessEvent};
-use crate::process_watch::{ProcessWatch, refuses};
+use crate::process_watch::ProcessWatch;
 use crate::services::{Service, Services};
 use crate::threads::LaneThread;
 
@@ -180,7 +180,9 @@ impl Link for QuicLink {
         let Some(address) = self.shared.addresses.certain(node) else {
             return false;
         };
-        self.handle.spawn(refuses(address, PROBE_TIMEOUT)).await.unwrap_or(false)
+        let processes = Arc::clone(&self.processes);
+        let probed = async move { processes.is_gone(node, address, PROBE_TIMEOUT).await };
+        self.handle.spawn(probed).await.unwrap_or(false)
     }
 
     fn process_events(&self) -> broadcast::Receiver<ProcessEvent> {

@@ -21,6 +21,7 @@ pub enum Service {
     Loads = 6,
     Store = 7,
     Reach = 8,
+    Waits = 9,
     Compare = 12,
     Recovery = 13,
     Repair = 14,

@@ -10,9 +10,11 @@ use crate::controller;
 use crate::image::{
     BrokerRegistration, Brokers, Listener, PartitionRegistration, Progress, RetiredBroker, Topology,
 };
-use crate::level;
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::records::{BrokerListener, FenceBroker, NoteProgress, RegisterBroker, RemoveBroker};
+use crate::records::{
+    BrokerListener, FenceBroker, NoteProgress, RegisterBroker, RemoveBroker, SetSlowBroker,
+};
+use crate::{NO_BROKER, SlowBroker, level};
 
 impl Image {
     /// Registers an incarnation. In the same entry every partition and coordinator shard that the
@@ -122,6 +124,22 @@ impl Image {
                 metadata_index: known.metadata_index.max(index),
             });
             self.progress_changed = true;
+        }
+        Ok(Reply::Done)
+    }
+
+    pub(crate) fn set_slow_broker(&mut self, command: &SetSlowBroker) -> Outcome {
+        let (former, slow) = (self.topology.slow_broker(), SlowBroker::of(command));
+        if former.map_or(NO_BROKER, |it| it.id) != command.former_id {
+            return Err(Refusal::OperationConflict);
+        }
+        if slow.is_some_and(|it| !self.topology.brokers.contains_key(&it.id)) {
+            return Err(Refusal::UnknownBroker);
+        }
+        self.topology.set_slow_broker(slow);
+        self.topology_changed = true;
+        if command.broker_id != command.former_id {
+            self.relieve_slow_broker();
         }
         Ok(Reply::Done)
     }

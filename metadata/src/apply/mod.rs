@@ -34,6 +34,7 @@
 //! | `SetLevel` | upwards only, within what every registered broker supports |
 //! | `MigrateLevel` | upwards only; a repeat changes nothing |
 //! | `FenceBroker` | the incarnation is the registered one |
+//! | `SetSlowBroker` | the one that the caller saw is set aside; the new one is registered |
 //! | `RemoveBroker` | the broker is fenced and no partition has only it in sync |
 //! | `InitTransactionalId` | the producer that the caller had is the current one; no transaction is open |
 //! | `AddToTransaction` | producer; the transaction before has ended; the partitions exist |
@@ -246,6 +247,7 @@ impl Image {
             Command::RaiseLeaderEpoch(c) => self.raise_leader_epoch(&c),
             Command::FenceBroker(c) if !c.lost.is_empty() => self.lose_majority(index, &c.lost),
             Command::FenceBroker(c) => self.fence_broker(&c),
+            Command::SetSlowBroker(c) => self.set_slow_broker(&c),
             Command::RemoveBroker(c) => self.remove_broker(&c),
             Command::AlterPartition(c) => self.alter_partition(broker_id, &c),
             Command::ReassignPartition(c) => self.reassign_partition(index, c),

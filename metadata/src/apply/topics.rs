@@ -303,7 +303,7 @@ impl Image {
         Ok(Reply::Done)
     }
 
-    pub(super) fn set_configs(&mut self, command: SetConfigs) -> Outcome {
+    pub(crate) fn set_configs(&mut self, command: SetConfigs) -> Outcome {
         self.check_tenant_link(&command)?;
         if self.topology.lacks_growing_topic(&command) {
             return Err(Refusal::UnknownTopic);

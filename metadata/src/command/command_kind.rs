@@ -112,6 +112,8 @@ commands! {
     RaiseLeaderEpoch,
     /// Takes everything from a broker that does not answer.
     FenceBroker,
+    /// Sets a broker aside because writes wait for it, or none.
+    SetSlowBroker,
     /// Forgets a broker.
     RemoveBroker,
     /// Changes the in-sync replicas of a partition.

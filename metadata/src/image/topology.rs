@@ -74,6 +74,7 @@ pub struct Topology {
     pub certificates: Arc<Certificates>,
     /// What the broker that made the last restore point enforces; `None` until that is recorded.
     pub enforcement: Option<crate::Enforcement>,
+    pub(crate) slow: Option<crate::SlowBroker>,
     pub(crate) topics: ShardedMap<Uuid, Arc<Topic>>,
     pub(crate) names: ShardedMap<TopicKey, Uuid>,
     pub(crate) configs: BTreeMap<ResourceKey, Arc<BTreeMap<String, String>>>,
@@ -247,6 +248,7 @@ impl Default for Topology {
             quotas: BTreeMap::new(),
             credentials: Credentials::default(),
             enforcement: None,
+            slow: None,
             certificates: Arc::default(),
             topics: ShardedMap::new(),
             names: ShardedMap::new(),
@@ -333,10 +335,7 @@ impl Topology {
         let of_brokers = [resource_type::BROKER, resource_type::RETIRED_BROKER];
         self.configs
             .retain(|key, _| !of_brokers.contains(&key.resource_type) || key.name.is_empty());
-        self.configs.retain(|key, _| {
-            key.resource_type != resource_type::CLUSTER
-                || &*key.name != super::slow_broker::RESOURCE
-        });
+        self.set_slow_broker(None);
     }
 
     /// The topic with this id.

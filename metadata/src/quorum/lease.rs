@@ -12,11 +12,14 @@
 //!                                     the last heartbeat      |
 //!                                     |-------------- counts for two intervals ----------------------|
 //! ```
+//!
+//! A follower acknowledges a request only after a write to its disk. If that is slow, it promises in
+//! the meantime to elect nobody else, so that the lease does not depend on the disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::QuorumState;
+use super::{Leader, QuorumState};
 use crate::options::RaftTimers;
 
 #[derive(Debug, Clone, Copy)]
@@ -45,6 +48,10 @@ pub(super) struct Lease {
     acknowledged: BTreeMap<u64, Duration>,
     /// The last term in which this node has led with a complete image.
     ready_term: u64,
+    /// As a follower: when it last promised to elect nobody else.
+    pub(super) promised: Option<Duration>,
+    /// The highest term in which it may have voted. Raft shows a vote only when that is on disk.
+    pub(super) voted_term: u64,
 }
 
 impl Lease {
@@ -71,6 +78,24 @@ impl QuorumState {
             // then go on, because it may be the only node that can win.
             self.elections.forget_leader_end();
         }
+    }
+
+    /// A voter that cannot write promises nothing, or it would keep a leader that cannot commit.
+    pub(super) fn promise(&mut self, leader: Leader, now: Duration) {
+        let follows = self.raft.leader == Some(leader) && self.lease.voted_term <= leader.term;
+        if follows && self.serving.can_write() {
+            self.lease.promised = Some(now);
+            self.elections.hear_leader(now);
+        }
+    }
+
+    pub(crate) fn has_promised_since(&self, time: Duration) -> bool {
+        self.lease.promised.is_some_and(|promised| promised >= time)
+    }
+
+    /// Whether this follower must refuse its vote, whatever Raft knows.
+    pub(crate) fn has_promised(&self, now: Duration) -> bool {
+        self.has_promised_since(now.saturating_sub(self.timeouts.raft.lease_min()))
     }
 
     /// Whether this node leads, and its image has everything that former leaders have committed.

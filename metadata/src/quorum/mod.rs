@@ -77,6 +77,10 @@ pub(crate) enum Event<'a> {
         follower: u64,
         sent: Duration,
     },
+    /// The leader asks for a renewal of its lease, because its last request is not answered yet.
+    LeaseRequest(Leader),
+    /// Raft is about to decide on a vote in this term.
+    Voting(u64),
     VoteGranted,
     /// The answer to a pre-vote has a higher term.
     HigherTerm(u64),
@@ -189,6 +193,8 @@ impl QuorumState {
             Event::Ready { term } => self.become_ready(term),
             Event::LeaderRequest(leader) => self.elections.hear_request(leader, now),
             Event::Acknowledged { follower, sent } => self.lease.acknowledge(follower, sent),
+            Event::LeaseRequest(leader) => self.promise(leader, now),
+            Event::Voting(term) => self.lease.voted_term = self.lease.voted_term.max(term),
             Event::VoteGranted => self.elections.expect_leader(now),
             Event::HigherTerm(term) => self.raise_term(term, false),
             Event::LongerLog => self.elections.defer(),
@@ -230,7 +236,7 @@ impl QuorumState {
 
     fn raise_term(&mut self, term: u64, is_candidate: bool) {
         if term > self.raft.term {
-            (self.raft.term, self.raft.leader) = (term, None);
+            (self.raft.term, self.raft.leader, self.lease.promised) = (term, None, None);
             self.actions.push(Action::RaiseTerm { term, is_candidate });
         }
     }
@@ -248,7 +254,11 @@ impl QuorumState {
         debug_assert!(self.raft.leader.is_none_or(|it| it.term == self.raft.term), "{self:?}");
         for action in &self.actions {
             let is_allowed = match action {
-                Action::PreVote(_) => self.led_term().is_none() && !self.serving.is_withdrawn,
+                Action::PreVote(_) => {
+                    self.led_term().is_none()
+                        && !self.serving.is_withdrawn
+                        && !self.has_promised(now)
+                }
                 // I13: another node may be elected as soon as Raft has the new term.
                 Action::RaiseTerm { .. } => !self.has_leader_lease(now),
                 Action::SendHeartbeat { .. } => !self.serving.is_withdrawn,

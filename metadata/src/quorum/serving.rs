@@ -32,6 +32,7 @@ pub(super) struct Serving {
     /// Others may have taken over, and cannot tell this broker.
     is_isolated: bool,
     is_surveying: bool,
+    is_stalled: bool,
     /// How long the journal's write had taken at the last heartbeat.
     write_age: Duration,
     /// Since when this broker refuses clients although it hears the leader, and is not fenced.
@@ -41,6 +42,10 @@ pub(super) struct Serving {
 }
 
 impl Serving {
+    pub(super) fn can_write(&self) -> bool {
+        !self.is_stalled && !self.is_withdrawn
+    }
+
     pub(super) fn note_takeover(&mut self) {
         let cause = if self.is_withdrawn { "the disk is full" } else { "a disk write is stalled" };
         if !std::mem::replace(&mut self.is_taken_over, true) {
@@ -71,13 +76,13 @@ impl QuorumState {
     pub(super) fn beat(&mut self, topology: &Topology, write_age: Duration, now: Duration) {
         // A process that was stopped for a while has not seen its disk try.
         let (session, before) = (self.timeouts.session, self.serving.write_age);
-        let is_stalled = write_age >= session && before >= session / 2;
+        self.serving.is_stalled = write_age >= session && before >= session / 2;
         self.serving.write_age = write_age;
         if self.serving.is_withdrawn {
             // It must not depose the leader when it returns.
             self.elections.hear_leader(now);
         }
-        if is_stalled || self.serving.is_withdrawn {
+        if !self.serving.can_write() {
             self.lease.resign_until(now);
             return self.actions.push(Action::RequestTakeover);
         }

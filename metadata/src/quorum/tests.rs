@@ -180,3 +180,22 @@ fn a_broker_is_isolated_only_if_others_can_continue_without_it() {
         assert_eq!(node.state.refuses_clients(), expected, "{voters:?} {peers:?}");
     }
 }
+
+#[test]
+fn a_follower_renews_the_lease_only_of_a_leader_that_it_cannot_have_deposed() {
+    let leader = Leader { node_id: 2, term: TERM };
+    let promises = |asker, before: fn(&mut Node)| {
+        let mut node = Node::new(2, &[1, 2, 3]);
+        before(&mut node);
+        node.handle(Event::LeaseRequest(asker));
+        node.state.has_promised(node.now + ms(700))
+    };
+    assert!(promises(leader, |_| {}));
+    assert!(!promises(Leader { node_id: 3, term: TERM + 1 }, |_| {}), "it has not stored that");
+    assert!(!promises(leader, |node| drop(node.handle(Event::Voting(TERM + 1)))));
+    assert!(!promises(leader, |node| drop(node.handle(Event::HigherTerm(TERM + 1)))));
+    assert!(!promises(leader, |node| {
+        node.write_age = ms(3_000);
+        (0..2).for_each(|_| drop(node.interval()));
+    }));
+}

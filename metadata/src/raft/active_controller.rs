@@ -144,6 +144,7 @@ impl ActiveController {
         let none = ReadAnswer {
             index: -1,
             members: Vec::new(),
+            follows: false,
             fenced: topology.brokers.get(&sender).is_some_and(|broker| broker.is_fenced),
             drained: sender >= 0 && topology.retired(sender).is_some_and(|it| it.was_drained),
         };

@@ -223,7 +223,7 @@ impl Peers<'_> {
             Target::Address(at) => (self.link.find(&at).await.ok()?, Some(at)),
         };
         let own = self.own.cast_signed();
-        let request = Request::ReadRequest(ReadRequest { node_id: own });
+        let request = Request::ReadRequest(ReadRequest { node_id: own, ..ReadRequest::default() });
         let answer = network::ask::<ReadAnswer>(self.link, node, &request).await.ok()?;
         if answer.drained {
             return Some(PeerAnswer::Drained);

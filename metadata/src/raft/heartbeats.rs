@@ -124,13 +124,13 @@ impl QuorumDriver {
 }
 
 /// Asks `node` about the broker `node_id`. Also returns whether it has answered as the controller.
-pub(crate) async fn ask_about(
+async fn ask_about(
     link: &Arc<dyn Link>,
     node: u64,
     node_id: i64,
     within: Duration,
 ) -> (Peer, bool) {
-    let request = Request::ReadRequest(ReadRequest { node_id });
+    let request = Request::ReadRequest(ReadRequest { node_id, ..Default::default() });
     match timeout(within, network::ask::<ReadAnswer>(link, node, &request)).await {
         Ok(Ok(answer)) if answer.fenced => (Peer::HasFenced, answer.index >= 0),
         Ok(Ok(answer)) => (Peer::Accounted, answer.index >= 0),

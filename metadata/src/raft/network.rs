@@ -1,5 +1,6 @@
 //! openraft's network: sends its requests to the other members.
 
+use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +21,13 @@ use super::terms::without_forgotten_vote;
 use super::types::{Member, Snapshot, StoredMembership, TypeConfig, Vote};
 use super::vote_filter::VoteFilter;
 use crate::quorum::Event;
-use crate::records::{self, AppendAnswer, SnapshotOffer, VoteAnswer};
+use crate::records::{self, AppendAnswer, ReadAnswer, ReadRequest, SnapshotOffer, VoteAnswer};
 
 /// Pause before an unreachable member is tried again.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// Far below the time for which a heartbeat is valid.
+const RENEWAL_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Bytes of a snapshot in one frame.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -91,6 +95,24 @@ impl PeerClient {
         let answer = ask(self.link()?, self.target, &request).await;
         answer.map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))
     }
+
+    /// Runs only while the member owes an answer. A leader whose own disk hangs sends no request, so
+    /// its lease still ends.
+    async fn renew_lease(&self, own: Vote) -> Infallible {
+        let request = Request::ReadRequest(ReadRequest {
+            node_id: own.leader_id.node_id.cast_signed(),
+            leader_term: own.leader_id.term.cast_signed(),
+        });
+        loop {
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
+            let sent = self.network.quorum.now();
+            if let Ok(link) = self.link()
+                && let Ok(ReadAnswer { follows: true, .. }) = ask(link, self.target, &request).await
+            {
+                self.network.quorum.handle(Event::Acknowledged { follower: self.target, sent });
+            }
+        }
+    }
 }
 
 impl RaftNetwork<TypeConfig> for PeerClient {
@@ -102,7 +124,11 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         let quorum = &self.network.quorum;
         let (sent, own) = (quorum.now(), rpc.vote);
         let request = Request::AppendRequest(messages::append_request(rpc));
-        let answer: AppendAnswer = self.ask(request).await?;
+        let answer: AppendAnswer = tokio::select! {
+            biased;
+            answer = self.ask(request) => answer?,
+            never = self.renew_lease(own) => match never {},
+        };
         let mut response = messages::append_response(&answer);
         match &mut response {
             AppendEntriesResponse::HigherVote(vote) => *vote = without_forgotten_vote(*vote, &own),

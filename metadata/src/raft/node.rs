@@ -108,6 +108,8 @@ pub(crate) struct SharedState {
     pub(crate) journal_sequence: Arc<AtomicI64>,
     /// Runs while that journal writes.
     pub(crate) journal_writing: Arc<Stopwatch>,
+    /// Runs while this follower stores entries.
+    pub(crate) log_writing: Arc<Stopwatch>,
     pub(crate) deletion_clock: Arc<DeletionClock>,
     pub(crate) space: Space,
 }
@@ -343,6 +345,7 @@ impl ClusterTasks {
             link: Arc::clone(link),
             controller: Arc::clone(&controller),
             quorum: Arc::clone(&shared.quorum),
+            log_writing: Arc::clone(&shared.log_writing),
             lease: cluster.timers.election(self.own).1,
             history: Arc::new(self.history),
             snapshots: self.snapshots,

@@ -15,13 +15,17 @@ use crate::records::{BrokerProgress, NoteProgress};
 /// How often progress is committed: an older copy is recognised if records were written for this long since.
 const INTERVAL: Duration = Duration::from_millis(500);
 
+/// An entry that takes longer has met an outage, and not a slow disk.
+const TOOK_MAX: Duration = Duration::from_secs(5);
+
 impl ActiveController {
     /// Commits the progress of all brokers whenever this node leads.
     pub(super) async fn note_progress(self: Arc<Self>) {
         // The last entry with progress: brokers that have it as well have not come further by that.
-        let mut noted = 0;
+        let (mut noted, mut took) = (0, Duration::ZERO);
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            // Where the majority needs a slow disk, other entries must not always wait behind these.
+            tokio::time::sleep(INTERVAL.max(4 * std::mem::take(&mut took).min(TOOK_MAX))).await;
             let topology = self.published.topology();
             let has_others = topology.brokers.len() > 1;
             if !self.leadership.is_own() || !has_others {
@@ -37,8 +41,9 @@ impl ActiveController {
             if brokers.is_empty() {
                 continue;
             }
+            let began = self.quorum.now();
             if self.write_unnumbered(&Command::from(NoteProgress { brokers })).await {
-                noted = self.published.applied_index();
+                (noted, took) = (self.published.applied_index(), self.quorum.now() - began);
             }
         }
     }

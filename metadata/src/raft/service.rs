@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::LeaderId;
 use parking_lot::Mutex;
+use strandline_protocol::clock::Stopwatch;
 use strandline_supervisor::host::file_io;
 use strandline_supervisor::spawn_owned;
 use strandline_transport::{Incoming, Link, LinkError, Service, Stream};
@@ -35,6 +36,7 @@ pub(super) struct PeerService {
     pub(super) link: Arc<dyn Link>,
     pub(super) controller: Arc<ActiveController>,
     pub(super) quorum: Arc<Quorum>,
+    pub(super) log_writing: Arc<Stopwatch>,
     /// How long this node refuses votes after it has heard the leader.
     pub(super) lease: Duration,
     pub(super) snapshots: Arc<SnapshotStore>,
@@ -111,9 +113,10 @@ impl PeerService {
                 }
                 let LeaderId { term, node_id } = request.vote.leader_id;
                 self.quorum.handle(Event::LeaderRequest(Leader { node_id, term }));
-                let Ok(response) = self.raft.append_entries(request).await else {
-                    return Ok(None);
-                };
+                self.log_writing.start(self.quorum.now());
+                let response = self.raft.append_entries(request).await;
+                self.log_writing.stop();
+                let Ok(response) = response else { return Ok(None) };
                 encode(&messages::append_answer(&response))
             }
             Request::VoteRequest(request) => {
@@ -134,10 +137,22 @@ impl PeerService {
                 encode(&self.controller.admit(&request).await)
             }
             Request::BeatRequest(request) => encode(&self.controller.heartbeat(&request)),
+            Request::ReadRequest(request) if request.leader_term != 0 => {
+                encode(&self.promise(&request))
+            }
             Request::ReadRequest(request) => encode(&self.controller.read(&request).await),
             Request::RemoveRequest(request) => encode(&self.controller.remove(&request).await),
         };
         Ok(Some(answer))
+    }
+
+    fn promise(&self, request: &ReadRequest) -> ReadAnswer {
+        let (node_id, term) =
+            (request.node_id.cast_unsigned(), request.leader_term.cast_unsigned());
+        let asked = self.quorum.now();
+        self.quorum.handle(Event::LeaseRequest(Leader { node_id, term }));
+        let follows = self.quorum.read(|state, _| state.has_promised_since(asked));
+        ReadAnswer { index: -1, follows, ..ReadAnswer::default() }
     }
 
     /// Answers a candidate or a pre-vote. `None` if the group has stopped, or the candidate has
@@ -159,7 +174,10 @@ impl PeerService {
             self.quorum.wait(left).await;
             has_leader = self.has_leader().await?;
         }
-        let response = self.raft.vote(if has_leader { pre_vote() } else { request }).await.ok()?;
+        // This thread makes no promise between the check above and this event.
+        let request = if has_leader { pre_vote() } else { request };
+        self.quorum.handle(Event::Voting(request.vote.leader_id.term));
+        let response = self.raft.vote(request).await.ok()?;
         Some(VoteAnswer { has_leader, ..messages::vote_answer(&response) })
     }
 
@@ -171,7 +189,8 @@ impl PeerService {
             state.vote_ref().is_committed()
                 && state.vote_last_modified().is_some_and(|heard| heard.elapsed() <= lease)
         });
-        Some(is_valid.await.ok()? || self.controller.has_leader_lease())
+        let is_valid = is_valid.await.ok()? || self.controller.has_leader_lease();
+        Some(is_valid || self.quorum.read(QuorumState::has_promised))
     }
 
     /// A member has moved. No leader can tell the others before enough of them reach each other.

@@ -3380,6 +3380,87 @@ impl SetEnforcement {
     pub const KIND: u16 = 37;
 }
 
+#[derive(Debug, Clone, PartialEq)]
+pub struct SetSlowBroker {
+    pub broker_id: i32,
+    pub cause: i8,
+    pub needed_until_ms: i64,
+    pub former_id: i32,
+}
+
+impl Default for SetSlowBroker {
+    fn default() -> Self {
+        Self {
+            broker_id: -1,
+            cause: Default::default(),
+            needed_until_ms: -1,
+            former_id: -1,
+        }
+    }
+}
+
+impl SetSlowBroker {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.broker_id = r.i32()?;
+        s.cause = r.i8()?;
+        s.needed_until_ms = r.i64()?;
+        s.former_id = r.i32()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.broker_id);
+        w.i8(s.cause);
+        w.i64(s.needed_until_ms);
+        w.i32(s.former_id);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SetSlowBroker {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.broker_id = g.i32();
+        s.cause = g.i8();
+        s.needed_until_ms = g.i64();
+        s.former_id = g.i32();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for SetSlowBroker {
+    const NAME: &'static str = "SetSlowBroker";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl SetSlowBroker {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 38;
+}
+
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct UpdateModernGroup {
     pub shard: i32,
@@ -6135,12 +6216,14 @@ impl BeatAnswer {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReadRequest {
     pub node_id: i64,
+    pub leader_term: i64,
 }
 
 impl Default for ReadRequest {
     fn default() -> Self {
         Self {
             node_id: -1,
+            leader_term: Default::default(),
         }
     }
 }
@@ -6153,6 +6236,7 @@ impl ReadRequest {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.node_id = r.i64()?,
+                    1 => s.leader_term = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -6165,8 +6249,9 @@ impl ReadRequest {
         let f = true;
         let s = self;
         if f {
-            w.unsigned_varint(u32::from(s.node_id != -1));
+            w.unsigned_varint(u32::from(s.node_id != -1) + u32::from(s.leader_term != 0));
             if s.node_id != -1 { w.tagged_field(0, |w| { w.i64(s.node_id); Ok(()) })?; }
+            if s.leader_term != 0 { w.tagged_field(1, |w| { w.i64(s.leader_term); Ok(()) })?; }
         }
         Ok(())
     }
@@ -6177,6 +6262,7 @@ impl ReadRequest {
     pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
         let mut s = Self::default();
         s.node_id = g.i64();
+        s.leader_term = g.i64();
         let _ = (g, v);
         s
     }
@@ -6213,6 +6299,7 @@ pub struct ReadAnswer {
     pub members: Vec<MemberProgress>,
     pub fenced: bool,
     pub drained: bool,
+    pub follows: bool,
 }
 
 impl ReadAnswer {
@@ -6226,6 +6313,7 @@ impl ReadAnswer {
                 match tag {
                     0 => s.fenced = r.bool()?,
                     1 => s.drained = r.bool()?,
+                    2 => s.follows = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -6240,9 +6328,10 @@ impl ReadAnswer {
         w.i64(s.index);
         w.array(f, &s.members, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(s.fenced) + u32::from(s.drained));
+            w.unsigned_varint(u32::from(s.fenced) + u32::from(s.drained) + u32::from(s.follows));
             if s.fenced { w.tagged_field(0, |w| { w.bool(s.fenced); Ok(()) })?; }
             if s.drained { w.tagged_field(1, |w| { w.bool(s.drained); Ok(()) })?; }
+            if s.follows { w.tagged_field(2, |w| { w.bool(s.follows); Ok(()) })?; }
         }
         Ok(())
     }
@@ -6256,6 +6345,7 @@ impl ReadAnswer {
         s.members = (0..g.count()).map(|_| MemberProgress::sample(g, v)).collect();
         s.fenced = g.bool();
         s.drained = g.bool();
+        s.follows = g.bool();
         let _ = (g, v);
         s
     }
@@ -7133,6 +7223,7 @@ pub struct SnapshotCluster {
     pub shards: Vec<SnapshotShard>,
     pub tier_store_id: Uuid,
     pub enforcement: SetEnforcement,
+    pub slow_broker: SetSlowBroker,
 }
 
 impl Default for SnapshotCluster {
@@ -7144,6 +7235,7 @@ impl Default for SnapshotCluster {
             shards: Default::default(),
             tier_store_id: Default::default(),
             enforcement: Default::default(),
+            slow_broker: Default::default(),
         }
     }
 }
@@ -7161,6 +7253,7 @@ impl SnapshotCluster {
                 match tag {
                     0 => s.tier_store_id = r.uuid()?,
                     1 => s.enforcement = SetEnforcement::read(r, v)?,
+                    2 => s.slow_broker = SetSlowBroker::read(r, v)?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -7177,9 +7270,10 @@ impl SnapshotCluster {
         w.array(f, &s.features, |w, x| { x.write(w, v)?; Ok(()) })?;
         w.array(f, &s.shards, |w, x| { x.write(w, v)?; Ok(()) })?;
         if f {
-            w.unsigned_varint(u32::from(!s.tier_store_id.is_zero()) + u32::from(s.enforcement != SetEnforcement::default()));
+            w.unsigned_varint(u32::from(!s.tier_store_id.is_zero()) + u32::from(s.enforcement != SetEnforcement::default()) + u32::from(s.slow_broker != SetSlowBroker::default()));
             if !s.tier_store_id.is_zero() { w.tagged_field(0, |w| { w.uuid(s.tier_store_id); Ok(()) })?; }
             if s.enforcement != SetEnforcement::default() { w.tagged_field(1, |w| { s.enforcement.write(w, v)?; Ok(()) })?; }
+            if s.slow_broker != SetSlowBroker::default() { w.tagged_field(2, |w| { s.slow_broker.write(w, v)?; Ok(()) })?; }
         }
         Ok(())
     }
@@ -7195,6 +7289,7 @@ impl SnapshotCluster {
         s.shards = (0..g.count()).map(|_| SnapshotShard::sample(g, v)).collect();
         s.tier_store_id = g.uuid();
         s.enforcement = SetEnforcement::sample(g, v);
+        s.slow_broker = SetSlowBroker::sample(g, v);
         let _ = (g, v);
         s
     }

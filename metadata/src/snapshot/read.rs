@@ -252,6 +252,7 @@ impl Builder {
         topology.index = unsigned(cluster.topology_index);
         topology.tier_store_id = cluster.tier_store_id;
         topology.enforcement = crate::Enforcement::of(&cluster.enforcement);
+        topology.slow = crate::SlowBroker::of(&cluster.slow_broker);
         let features = cluster.features.into_iter();
         topology.features = features.map(|feature| (feature.name, feature.level)).collect();
         if cluster.shards.len() != COORDINATOR_SHARDS {

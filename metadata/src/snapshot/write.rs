@@ -239,6 +239,7 @@ fn cluster(topology: &Topology) -> SnapshotCluster {
         controller_id: NO_BROKER,
         tier_store_id: topology.tier_store_id,
         enforcement: topology.enforcement.map(crate::Enforcement::record).unwrap_or_default(),
+        slow_broker: topology.slow.map(crate::SlowBroker::record).unwrap_or_default(),
         features: features
             .map(|(name, level)| SnapshotFeature { name: name.clone(), level: *level })
             .collect(),

@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use strandline_admin::availability::below_min_isr;
 use strandline_admin_api::types::{HealthFinding, HealthKind};
 use strandline_metadata::controller::{LeaderZones, crowded_partitions};
-use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology};
+use strandline_metadata::{NO_BROKER, PartitionRegistration, Topology, resource_type};
 use strandline_metrics::topic_label;
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
+use strandline_settings::broker_settings::{
+    FOLLOWER_REPLICATION_THROTTLED_RATE, LEADER_REPLICATION_THROTTLED_RATE,
+};
 use strandline_settings::own_settings::{DEFAULT_LEADER_ZONES, TIER_READ_ONLY};
 use strandline_settings::topic_settings::REMOTE_STORAGE_ENABLE;
 
@@ -45,7 +48,7 @@ pub fn about_partitions(
 
 pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFinding> {
     let (mut leaderless, mut behind) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
-    // That broker reports it, with the cause.
+    // The controller reports it, with the cause.
     let slow = topology.slow_broker().map(|slow| slow.id).filter(|id| topology.is_live(*id, None));
     let is_left_out = |it: &PartitionRegistration| {
         it.isr.len() > 1
@@ -78,6 +81,15 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
         "They survive fewer failures than they should.",
         catch_up,
     );
+    let is_throttled = |tp: &mut TopicPartition| is_throttled(topology, settings, *tp);
+    let slowed = behind.extract_if(.., is_throttled).collect();
+    let throttled = HealthKind::UnderReplicated.finding(
+        "have replicas that are not in sync, and a replication throttle limits how fast they catch up",
+        "They survive fewer failures than they should.",
+        "Raise the brokers' leader.replication.throttled.rate and follower.replication.throttled.rate. \
+         If no reassignment is running, remove leader.replication.throttled.replicas and \
+         follower.replication.throttled.replicas with: strandline topic alter TOPIC --unset CONFIG",
+    );
     let crowded = HealthKind::UnderReplicated.finding(
         "have several replicas in one rack, although other racks have none",
         "The loss of that rack can stop their writes.",
@@ -86,6 +98,7 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
     let others = [
         (refusing.about("min_isr"), below_min_isr(topology, settings)),
         (degraded, behind),
+        (throttled.about("throttle"), slowed),
         (crowded.about("racks"), crowded_partitions(topology)),
     ];
     let all = offline.chain(others).chain(undecided_tiering(topology, settings));
@@ -93,6 +106,24 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
     all.filter_map(|(finding, partitions)| about_partitions(finding, topology, &partitions))
         .chain(single_replicas(topology))
         .collect()
+}
+
+/// Whether one of Kafka's replication throttles applies to a live replica outside the ISR.
+fn is_throttled(topology: &Topology, settings: &Settings, tp: TopicPartition) -> bool {
+    let Some(topic) = topology.topic(&tp.topic_id) else { return false };
+    let Some(partition) = topic.partition(tp.partition) else { return false };
+    let has_rate = |broker: i32, name: &str| {
+        let configs = |of: &str| topology.configs(resource_type::BROKER, "", of);
+        [&broker.to_string(), ""].into_iter().filter_map(configs).any(|it| it.contains_key(name))
+    };
+    let is_behind = |id: &i32| !partition.isr.contains(id) && topology.is_live(*id, None);
+    partition.replicas.iter().copied().filter(is_behind).any(|follower| {
+        let config = || settings.topic(&topic.configs);
+        (has_rate(partition.leader, LEADER_REPLICATION_THROTTLED_RATE.name)
+            && config().leader_throttled.contains(tp.partition, partition.leader))
+            || (has_rate(follower, FOLLOWER_REPLICATION_THROTTLED_RATE.name)
+                && config().follower_throttled.contains(tp.partition, follower))
+    })
 }
 
 /// The topics with one replica in a cluster that could hold more. It is a notice, because somebody

@@ -1,12 +1,12 @@
-//! Findings about a broker that runs, but holds up others: a cut link, a slow disk, or moves that
+//! Findings about a broker that runs, but holds up others: a cut link, a slow broker, or moves that
 //! cannot end.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
-use strandline_metadata::{Metadata, NO_BROKER};
-use strandline_replica::{BrokerLoads, OutgrownMoves, Replication, WriteTimes};
+use strandline_metadata::{Metadata, NO_BROKER, SlowCause};
+use strandline_replica::{BrokerLoads, OutgrownMoves, Replication, Verdict};
 
 use crate::partitions::about_partitions;
 
@@ -36,34 +36,44 @@ fn millis(time: Duration) -> String {
 }
 
 impl PeerHealth {
-    fn slow_disk(&self) -> Option<HealthFinding> {
-        let (WriteTimes { own, peers }, id) =
-            (self.replication.slow_disk()?, self.metadata.broker_id());
+    fn slow_broker(&self, id: i32, Verdict { cause, waits }: Verdict) -> HealthFinding {
+        let (subject, reason, check) = match cause {
+            Some(SlowCause::Disk) => {
+                ("slow_disk", "its disk is slow or stalls", "its disk, and what else uses it")
+            }
+            Some(SlowCause::Link) => (
+                "slow_link",
+                "its link is slow or its process stalls",
+                "the bandwidth and packet loss of its network, and its CPU",
+            ),
+            None => ("slow_broker", "it was slow", "its disk and its network"),
+        };
         let (state, affects) = match self.metadata.topology().is_set_aside(id) {
             true => (
-                "is set aside, because its disk is slow",
+                "is set aside",
                 "It leads and is in sync only where it is needed, so the cluster survives \
                  fewer failures without a pause.",
             ),
             false => {
-                ("has a slow disk", "Writes wait for it in all partitions in which it is in sync.")
+                ("delays writes", "Writes wait for it in all partitions in which it is in sync.")
             }
         };
-        let times = match peers.is_zero() {
-            true => "it was before its restart".to_owned(),
-            false => {
-                format!("a write took {} there, and {} on the others", millis(own), millis(peers))
-            }
-        };
+        let times = waits.map_or_else(String::new, |(wait, usual)| {
+            format!(
+                ": a write waited {} for it, and {} for the others",
+                millis(wait),
+                millis(usual)
+            )
+        });
         let finding = HealthKind::UnderReplicated.finding(
-            format!("Broker {id} {state}: {times}"),
+            format!("Broker {id} {state}, because {reason}{times}"),
             affects,
             format!(
-                "Check its disk, and what else uses it. The broker returns by itself once the disk \
-                 is fast. To replace it, add a broker, and run: strandline cluster drain {id}"
+                "Check {check}. The broker returns by itself once it is fast. To replace it, add a \
+                 broker, and run: strandline cluster drain {id}"
             ),
         );
-        Some(finding.about(format!("slow_disk {id}")))
+        finding.about(format!("{subject} {id}"))
     }
 
     fn outgrown_moves(&self) -> Option<HealthFinding> {
@@ -95,6 +105,8 @@ impl HealthSource for PeerHealth {
         let has_controller = self.metadata.controller_id() != NO_BROKER;
         let peers = self.replication.unreachable_peers().into_iter().filter(|_| has_controller);
         let cuts = peers.map(|peer| cut(own, peer));
-        cuts.chain(self.slow_disk()).chain(self.outgrown_moves()).collect()
+        let slow = self.replication.slow_brokers().into_iter();
+        let slow = slow.map(|(id, verdict)| self.slow_broker(id, verdict));
+        cuts.chain(slow).chain(self.outgrown_moves()).collect()
     }
 }

@@ -127,6 +127,11 @@ impl HealthSource for ReplicaHealth {
             "They can be neither written nor read.",
             "This ends within seconds, unless a broker is down or a link between brokers is cut.",
         );
+        let hidden = HealthKind::Offline.finding(
+            format!("cannot be read to their end, because their leader, broker {id}, has too few replicas to tell which records are committed"),
+            "Their consumers wait, and their producers fail.",
+            "Start the brokers that are down. If they are lost, lower min.insync.replicas of the topics.",
+        );
         let behind = HealthKind::RefusesWrites.finding(
             format!("refuse writes, because broker {id} has less of them than the object store"),
             "Their producers fail.",
@@ -137,6 +142,7 @@ impl HealthSource for ReplicaHealth {
         found.extend(self.stalled_downloads(&all));
         found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));
         found.extend(about(waiting.about(format!("restart {id}")), Partition::awaits_comparison));
+        found.extend(about(hidden.about(format!("min_isr {id}")), Partition::hides_records));
         found.extend(about(behind.about(format!("history {id}")), |partition| {
             partition.leader_epoch().is_some() && partition.is_behind_store()
         }));

@@ -149,9 +149,14 @@ settings! {
          true in a cluster that was created at level 8 or later, and false in an upgraded one. It \
          needs balancer.enable and auto.leader.rebalance.enable.";
     BALANCER_SLOW_DISK_ENABLE: bool = BrokerDynamic(Same) "balancer.slow.disk.enable",
-        "Whether a broker is set aside while its disk takes over 250 ms for each write, and ten \
-         times as long as those of the others. It then leads nothing, and leaves every ISR that \
-         keeps two replicas and min.insync.replicas without it." {
+        "Whether a broker is set aside while writes keep waiting for its disk or its link, ten times \
+         as long as for the others. It then leads nothing, and leaves every ISR that keeps two \
+         replicas and min.insync.replicas without it." {
+            default: Fallback::Text("true"),
+        };
+    CONNECTIONS_FAILOVER_RESET_ENABLE: bool = BrokerDynamic(Own) "connections.failover.reset.enable",
+        "Whether a broker closes its idle client connections once when another broker is fenced for \
+         its silence. Clients then ask for the new leaders, and do not wait for their own timeouts." {
             default: Fallback::Text("true"),
         };
     BALANCER_TRAFFIC_MIN: u64 = BrokerDynamic(Same) "balancer.traffic.min",

@@ -158,7 +158,7 @@ impl Departing<'_> {
         let (mut shown, mut since, mut blocked_since) = (0, Instant::now(), Instant::now());
         let (mut obstacle, mut is_noted, mut total) = (None, false, 0);
         loop {
-            let left = self.left().await?;
+            let left = crate::outage::through_outage(|| self.left()).await?;
             total = total.max(left.replicas as u64);
             let done = total - left.replicas as u64;
             let progress = Progress { unit: Unit::Replicas, done, total: Some(total), bytes: None };

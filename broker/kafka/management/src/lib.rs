@@ -23,6 +23,7 @@ pub mod lag;
 pub mod missing;
 pub mod offsets;
 mod orphans;
+pub mod outage;
 pub mod pages;
 pub mod partitioner;
 pub mod plans;

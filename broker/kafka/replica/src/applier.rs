@@ -450,7 +450,8 @@ impl Applier {
         let replicas = registration.replication_factor().max(registration.min_isr);
         partition.set_lacks_replicas(replicas < needed);
         let now = self.replication.as_ref().map_or(Duration::ZERO, |replication| replication.now());
-        partition.lead(leadership, now);
+        let cut_off = self.replication.as_ref().map(|it| it.peer_failures().cut_off.clone());
+        partition.lead(Leadership { cut_off: &cut_off.unwrap_or_default(), ..leadership }, now);
         Ok(())
     }
 

@@ -7,9 +7,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use strandline_log::{DiskLevel, Journal};
-use strandline_metadata::Metadata;
 use strandline_metadata::controller::Disk;
-use strandline_metadata::records::SetConfigs;
+use strandline_metadata::{Metadata, SlowBroker};
 use strandline_protocol::TopicPartition;
 use strandline_settings::Settings;
 use strandline_settings::own_settings::{BALANCER_RATE, BALANCER_TRAFFIC_WINDOW};
@@ -28,7 +27,6 @@ use super::traffic::{SAMPLES, Sample, Traffic, TrafficCounter, TrafficHistory};
 const LOADS: Rpc<LoadQuestion, LoadAnswer> = Rpc::new(Service::Loads, Lane::Bulk);
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
-const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A new `balancer.traffic.window` is noticed within this time.
 const SETTING_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -195,12 +193,14 @@ impl BrokerLoads {
 
     async fn answer(self, question: LoadQuestion) -> Result<LoadAnswer, LinkError> {
         let LoadQuestion::LoadRequest(request) = question;
+        let topology = self.metadata.topology();
         if let [id] = request.slow_brokers[..]
-            && self.metadata.topology().may_set_aside(id)
-            && !self.metadata.topology().is_set_aside(id)
+            && topology.may_set_aside(id)
+            && !topology.is_set_aside(id)
         {
-            // The sender asks again until it sees the result.
-            drop(self.metadata.propose(SetConfigs::slow_broker(Some(id))).await);
+            // A broker of release 0.9.0 has stopped its appends, and asks until it sees the result.
+            let slow = SlowBroker { id, cause: None, needed_until_ms: None };
+            drop(self.metadata.propose(topology.change_slow_broker(Some(slow))).await);
         }
         Ok(if request.is_brief { self.brief() } else { self.local() }.into())
     }
@@ -212,25 +212,6 @@ impl BrokerLoads {
     /// The moves that this broker leads and cannot finish.
     pub fn outgrown_moves(&self) -> OutgrownMoves {
         self.growth.lock().outgrown.clone()
-    }
-
-    /// How long the last write took on each other broker that answers at once.
-    pub(super) async fn write_times_of_peers(&self) -> Vec<Duration> {
-        let loads = self.ask_peers(Vec::new()).await;
-        loads.into_iter().filter_map(|load| load.write_time).collect()
-    }
-
-    /// Has the others propose that, because this broker's own proposals wait for its disk.
-    pub(super) async fn ask_to_be_set_aside(&self) {
-        self.ask_peers(vec![self.node_id]).await;
-    }
-
-    async fn ask_peers(&self, slow_brokers: Vec<i32>) -> Vec<BrokerLoad> {
-        let (topology, request) =
-            (self.metadata.topology(), LoadRequest { is_brief: true, slow_brokers });
-        let peers = topology.live_brokers().map(|it| it.broker_id).filter(|id| *id != self.node_id);
-        let asked: Vec<_> = peers.map(|id| self.ask(id, request.clone(), BRIEF_TIMEOUT)).collect();
-        join_all(asked).await.into_iter().flatten().collect()
     }
 
     /// Samples the traffic of this broker and the growth of its moving partitions forever.
@@ -279,19 +260,10 @@ impl BrokerLoads {
             if id == self.node_id {
                 return Some((id, self.local()));
             }
-            Some((id, self.ask(id, LoadRequest::default(), timeout).await.ok()?))
+            let question = LoadQuestion::LoadRequest(LoadRequest::default());
+            Some((id, LOADS.call(self.link.as_ref(), id, &question, timeout).await.ok()?.into()))
         });
         join_all(asked).await.into_iter().flatten().collect()
-    }
-
-    async fn ask(
-        &self,
-        broker: i32,
-        request: LoadRequest,
-        timeout: Duration,
-    ) -> Result<BrokerLoad, LinkError> {
-        let question = LoadQuestion::LoadRequest(request);
-        Ok(LOADS.call(self.link.as_ref(), broker, &question, timeout).await?.into())
     }
 
     fn brief(&self) -> BrokerLoad {

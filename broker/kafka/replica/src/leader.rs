@@ -19,8 +19,9 @@
 //!    others out.
 //! 8. (I1) A reassignment ends when this leader knows that the remaining replicas have all
 //!    committed records.
-//! 9. A broker with a slow disk is left out of an ISR that has enough members without it. Where it is
-//!    needed, the high watermark waits for it: under steady writes it would never reach that.
+//! 9. A broker that is set aside or cut off is left out of an ISR that has enough members without it.
+//!    Where a slow one is needed, the high watermark waits for it: under steady writes it would never
+//!    reach that.
 
 use std::time::Duration;
 
@@ -50,8 +51,10 @@ pub struct Leadership<'a> {
     pub is_unclean: bool,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
-    /// The broker that is set aside because its disk is slow.
+    /// The broker that is set aside because writes wait for it.
     pub slow: Option<SlowBroker>,
+    /// The followers that this broker cannot reach.
+    pub cut_off: &'a [i32],
 }
 
 impl<'a> Leadership<'a> {
@@ -79,12 +82,13 @@ impl<'a> Leadership<'a> {
             is_unclean: unclean_epoch == leader_epoch && *registration.isr == [leader],
             lag_max,
             slow: topology.slow_broker(),
+            cut_off: &[],
         }
     }
 }
 
-/// An ISR keeps a slow broker unless it has this many other members.
-const FAST_MEMBERS_MIN: usize = 2;
+/// An ISR keeps a broker that is slow or cut off unless it has this many other members.
+pub(super) const FAST_MEMBERS_MIN: usize = 2;
 
 /// Producers wait for a slow broker to return to the ISR only if it is about this close.
 const CLOSE_LAG: Duration = Duration::from_secs(12);
@@ -212,8 +216,9 @@ pub struct Leader {
     min_insync: usize,
     registered_min: usize,
     lag_max: Duration,
-    /// A follower with a slow disk, and whether it is needed however many others are in sync.
+    /// A follower that is set aside, and whether it is needed however many others are in sync.
     slow: Option<(i32, bool)>,
+    cut_off: Vec<i32>,
     /// The time of the last tick that was needed.
     now: Duration,
     /// At some moment since then no tick was needed, so `now` may be arbitrarily old.
@@ -255,6 +260,7 @@ impl Leader {
             registered_min: leadership.registered_min,
             lag_max: leadership.lag_max,
             slow: None,
+            cut_off: Vec::new(),
             now,
             has_rested: false,
             local_durable: durable_end,
@@ -352,6 +358,7 @@ impl Leader {
         let is_moving = leadership.reassignment.is_some();
         let slow = leadership.slow.filter(|slow| slow.id != self.node_id);
         self.slow = slow.map(|slow| (slow.id, is_moving || slow.needed_until_ms.is_some()));
+        self.cut_off = leadership.cut_off.to_vec();
         // A replica can lose its eligibility within a partition epoch.
         if leadership.partition_epoch >= self.partition_epoch {
             self.eligible = leadership.eligible.to_vec();
@@ -478,8 +485,13 @@ impl Leader {
     /// The slow follower, if the ISR is to do without it.
     fn left_out(&self) -> Option<i32> {
         let (slow, _) = self.slow.filter(|(_, is_needed)| !is_needed)?;
-        let others = self.committed.iter().filter(|id| **id != slow && self.is_in_sync(**id));
-        (others.count() >= self.min_isr().max(FAST_MEMBERS_MIN)).then_some(slow)
+        self.has_enough_without(slow).then_some(slow)
+    }
+
+    fn has_enough_without(&self, replica: i32) -> bool {
+        let counts =
+            |id: &&i32| **id != replica && !self.cut_off.contains(id) && self.is_in_sync(**id);
+        self.committed.iter().filter(counts).count() >= self.min_isr().max(FAST_MEMBERS_MIN)
     }
 
     /// The durable end of the slow follower, if it is needed and keeps up.
@@ -487,7 +499,8 @@ impl Leader {
         let (slow, _) = self.slow.filter(|_| self.left_out().is_none())?;
         let it = self.others.iter().find(|progress| progress.replica == slow)?;
         let follows = it.is_connected && it.durable_end >= 0 && !it.stalled && !self.is_late(it);
-        (follows && it.is_close && !self.joining.0.contains(&slow)).then_some(it.durable_end)
+        let is_excused = self.joining.0.contains(&slow) || self.cut_off.contains(&slow);
+        (follows && it.is_close && !is_excused).then_some(it.durable_end)
     }
 
     /// Whether a replica should be in sync.
@@ -511,10 +524,10 @@ impl Leader {
 
     fn wanted_isr(&self) -> impl Iterator<Item = i32> {
         let left_out = self.left_out();
-        self.replicas
-            .iter()
-            .copied()
-            .filter(move |id| Some(*id) != left_out && self.is_in_sync(*id))
+        let is_cut_off = |id: &i32| self.cut_off.contains(id) && self.has_enough_without(*id);
+        let stays =
+            move |id: &i32| Some(*id) != left_out && !is_cut_off(id) && self.is_in_sync(*id);
+        self.replicas.iter().copied().filter(stays)
     }
 
     /// Whether an ISR should be proposed.
@@ -697,6 +710,7 @@ mod tests {
             is_unclean: false,
             lag_max: LAG_MAX,
             slow: None,
+            cut_off: &[],
         }
     }
 
@@ -878,7 +892,7 @@ mod tests {
     #[test]
     fn a_slow_follower_is_left_out_only_while_enough_others_are_in_sync() {
         let with = |epoch, isr, min_isr, needed_until_ms| {
-            let slow = Some(SlowBroker { id: 3, needed_until_ms });
+            let slow = Some(SlowBroker { id: 3, cause: None, needed_until_ms });
             Event::Registered(Leadership { slow, ..leadership(epoch, isr, min_isr) })
         };
         let mut leader = leader(10, &[1, 2, 3], 1);
@@ -902,6 +916,20 @@ mod tests {
             assert_eq!(leader.handle(acknowledged(2, 1, 30)), None, "it has to catch up");
             leader.handle(acknowledged(3, 1, 20));
             assert!(members(leader.propose(ALL_ALIVE)).unwrap().contains(&3));
+        }
+    }
+
+    #[test]
+    fn a_follower_that_is_cut_off_leaves_at_once_if_enough_others_remain() {
+        for (cut_off, min_isr, expected) in
+            [(&[3][..], 1, Some(vec![1, 2])), (&[3], 3, None), (&[2, 3], 1, None)]
+        {
+            let mut leader = leader(10, &[1, 2, 3], min_isr);
+            leader.handle(Event::Registered(Leadership {
+                cut_off,
+                ..leadership(0, &[1, 2, 3], min_isr)
+            }));
+            assert_eq!(members(leader.propose(ALL_ALIVE)), expected);
         }
     }
 

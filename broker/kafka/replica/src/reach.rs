@@ -4,6 +4,7 @@
 //! nothing until a partition is written or the controller stops, so every broker probes its peers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,15 +22,27 @@ const REACH: Rpc<ReachRequest, ReachAnswer> = Rpc::new(Service::Reach, Lane::Con
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The time between two rounds of probes, and between those after a failure.
+/// The time between two rounds of probes, and between those while a peer is in doubt.
 const INTERVAL: Duration = Duration::from_secs(5);
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A peer is reported after this many failed rounds in a row. One that has died is fenced sooner.
-const FAILURES_MIN: u32 = 3;
+/// A follower is in doubt if it has sent nothing for this long after a push.
+const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// For each peer whose last probe has failed, how many have in a row.
-pub(super) type Failures = BTreeMap<i32, u32>;
+/// How long the probes of a peer fail before it leaves the ISRs, and before it is reported. One that
+/// has died is fenced sooner.
+const CUT_OFF_AFTER: Duration = Duration::from_millis(3_500);
+const REPORTED_AFTER: Duration = Duration::from_secs(6);
+
+/// The peers whose last probe has failed.
+#[derive(Debug, Default)]
+pub(super) struct Failures {
+    /// When the first failed probe of each began, and when the last one ended.
+    times: BTreeMap<i32, Range<Duration>>,
+    /// Those that do not replicate either. A probe alone is not enough, because it opens connections
+    /// in the other direction.
+    pub(super) cut_off: Vec<i32>,
+}
 
 /// What keeps live brokers from carrying a cluster together.
 #[derive(Debug, Default)]
@@ -128,24 +141,56 @@ impl Replication {
     }
 
     pub(super) async fn watch_peers(self: Arc<Self>) {
+        let mut next_round = self.now() + INTERVAL;
         loop {
-            let is_failing = !self.peer_failures().is_empty();
-            tokio::time::sleep(if is_failing { RETRY_INTERVAL } else { INTERVAL }).await;
-            let topology = self.metadata().topology();
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            let (topology, began) = (self.metadata().topology(), self.now());
             let live = topology.live_brokers().map(|broker| broker.broker_id);
-            let peers = live.filter(|id| *id != self.node_id()).collect();
-            let request = on_both_ports(peers);
-            let reached = self.probe(&request).await.reached;
-            let mut failures = self.peer_failures();
-            let missed = request.brokers.into_iter().filter(|id| !reached.contains(id));
-            *failures = missed.map(|id| (id, failures.get(&id).unwrap_or(&0) + 1)).collect();
+            let request = on_both_ports(live.filter(|id| *id != self.node_id()).collect());
+            // The last push of a session that has ended is never answered.
+            let is_overdue = |id: &i32| {
+                (SILENCE_MAX..INTERVAL).contains(&self.slow.meter(*id).lock().silence(began))
+            };
+            if began >= next_round || request.brokers.iter().any(is_overdue) {
+                let reached = self.probe(&request).await.reached;
+                let is_complete = reached.len() == request.brokers.len();
+                next_round = if is_complete { self.now() + INTERVAL } else { began };
+                let missed = request.brokers.into_iter().filter(|id| !reached.contains(id));
+                self.note_failures(missed, began..self.now());
+            }
+        }
+    }
+
+    fn note_failures(&self, missed: impl Iterator<Item = i32>, round: Range<Duration>) {
+        let mut failures = self.peer_failures();
+        let since = |id| failures.times.get(&id).unwrap_or(&round).start;
+        failures.times = missed.map(|id| (id, since(id)..round.end)).collect();
+        let is_silent = |id: &i32| {
+            let meter = self.slow.meter(*id);
+            let meter = meter.lock();
+            meter.streams == 0 || meter.silence(round.end) >= SILENCE_MAX
+        };
+        let cut_off: Vec<i32> = failures.lasting(CUT_OFF_AFTER).filter(is_silent).collect();
+        if cut_off != failures.cut_off {
+            tracing::info!(?cut_off, "the followers that this broker cannot reach have changed");
+            failures.cut_off = cut_off;
+            drop(failures);
+            let topology = self.metadata().topology();
+            let led = topology.partitions().filter(|(_, it)| it.leader == self.node_id());
+            // The applier tells each leader.
+            self.partitions().wakers().elected.extend(led.map(|(tp, _)| tp).collect());
         }
     }
 
     /// The live brokers that this one has not reached for some seconds.
     pub fn unreachable_peers(&self) -> Vec<i32> {
         let (topology, failures) = (self.metadata().topology(), self.peer_failures());
-        let lasting = failures.iter().filter(|(_, count)| **count >= FAILURES_MIN);
-        lasting.map(|(id, _)| *id).filter(|id| topology.is_live(*id, None)).collect()
+        failures.lasting(REPORTED_AFTER).filter(|id| topology.is_live(*id, None)).collect()
+    }
+}
+
+impl Failures {
+    fn lasting(&self, time: Duration) -> impl Iterator<Item = i32> {
+        self.times.iter().filter(move |(_, it)| it.end >= it.start + time).map(|(id, _)| *id)
     }
 }

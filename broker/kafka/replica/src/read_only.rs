@@ -28,6 +28,7 @@ impl Partition {
             is_unclean: false,
             lag_max: Duration::ZERO,
             slow: None,
+            cut_off: &[],
         };
         self.lead(leadership, Duration::ZERO);
     }

@@ -31,7 +31,7 @@ use super::leader::{Event, IsrProposal};
 use super::partitions::Partitions;
 use super::push_compression::Saving;
 use super::reach::Failures;
-use super::slow_disk::DiskJudge;
+use super::slow_broker::SlowBrokers;
 use super::throttle::Throttles;
 use super::to_follower::FollowerStream;
 use super::visits::Visit;
@@ -100,7 +100,7 @@ pub struct Replication {
     last_session: AtomicI32,
     is_stopping: AtomicBool,
     peer_failures: Mutex<Failures>,
-    disk_judge: Mutex<DiskJudge>,
+    pub(super) slow: SlowBrokers,
     supervisor: Supervisor,
 }
 
@@ -137,7 +137,7 @@ impl Replication {
             last_session: AtomicI32::new(0),
             is_stopping: AtomicBool::new(false),
             peer_failures: Mutex::default(),
-            disk_judge: Mutex::default(),
+            slow: SlowBrokers::default(),
             supervisor,
         });
         let this = || Arc::clone(&replication);
@@ -153,7 +153,7 @@ impl Replication {
         replication.spawn("unfit_leader", this().transfer_while_unfit());
         replication.spawn("reach_requests", this().serve_reach_requests());
         replication.spawn("peer_probes", this().watch_peers());
-        replication.spawn("slow_disk", this().watch_disk());
+        replication.spawn("slow_brokers", this().watch_waits());
         replication
     }
 
@@ -192,10 +192,6 @@ impl Replication {
 
     pub(super) fn peer_failures(&self) -> MutexGuard<'_, Failures> {
         self.peer_failures.lock()
-    }
-
-    pub(super) fn disk_judge(&self) -> MutexGuard<'_, DiskJudge> {
-        self.disk_judge.lock()
     }
 
     pub(super) fn throttles(&self) -> &Throttles {

@@ -144,6 +144,7 @@ mod tests {
             is_unclean: false,
             lag_max: LAG_MAX,
             slow: None,
+            cut_off: &[],
         };
         replica.lead(leadership, LOG, Duration::ZERO);
     }

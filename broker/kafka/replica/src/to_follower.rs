@@ -43,6 +43,7 @@ use super::records::{
     Push, PushedPartition,
 };
 use super::replication::Replication;
+use super::slow_broker::WaitMeter;
 use super::throttle::{PAUSE_MAX, THROTTLED_BYTES};
 use super::visits::Visit;
 
@@ -80,6 +81,8 @@ pub(super) struct FollowerStream {
     compressed_in_flight: AtomicI64,
     /// `None` without `replication.store.url`.
     outlet: Option<Outlet>,
+    /// All streams of the follower share it.
+    meter: Arc<Mutex<WaitMeter>>,
 }
 
 impl FollowerStream {
@@ -90,6 +93,7 @@ impl FollowerStream {
         let follower = i32::try_from(peer.node).unwrap_or(-1);
         let this = Arc::new(Self {
             outlet: replication.carriers().map(|carriers| carriers.outlet(follower, ready.waker())),
+            meter: replication.slow.meter(follower),
             replication,
             peer,
             sessions: Mutex::default(),
@@ -98,6 +102,7 @@ impl FollowerStream {
             stale: Mutex::default(),
             compressed_in_flight: AtomicI64::new(0),
         });
+        this.meter.lock().streams += 1;
         let ended = tokio::select! {
             ended = this.receive(receiver) => ended,
             ended = this.send(sender) => ended,
@@ -106,7 +111,9 @@ impl FollowerStream {
             tracing::debug!(follower = peer.node, %error, "the stream to a follower has ended");
         }
         let sessions = std::mem::take(&mut *this.sessions.lock());
+        this.meter.lock().streams -= 1;
         for session in sessions.into_values() {
+            this.meter.lock().forget(session.id.number);
             let event = Event::Disconnected { replica: session.replica, session: session.id };
             session.partition.handle(event);
             tokio::task::coop::consume_budget().await;
@@ -128,7 +135,14 @@ impl FollowerStream {
 
     async fn receive(self: &Arc<Self>, mut receiver: Receiver) -> Result<(), LinkError> {
         while let Some(frame) = receiver.receive().await? {
-            match Frame::decode(frame)? {
+            let frame = Frame::decode(frame)?;
+            let acknowledged = match &frame {
+                Frame::Acknowledgement(acknowledged) => &acknowledged.partitions[..],
+                _ => &[],
+            };
+            let ends = acknowledged.iter().map(|it| (it.session, it.end_offset));
+            self.meter.lock().hear(ends, self.replication.now());
+            match frame {
                 Frame::FollowRequest(request) => self.begin(request),
                 Frame::Acknowledgement(acknowledged) => self.acknowledged(&acknowledged),
                 Frame::SectionReceipt(receipt) => {
@@ -266,6 +280,7 @@ impl FollowerStream {
                 Ok(Report::Stalled) => {
                     session.partition.handle(Event::Stalled { replica, session: id });
                     self.sessions.lock().remove(&partition.session);
+                    self.meter.lock().forget(partition.session);
                     continue;
                 }
                 Err(error) => {
@@ -434,6 +449,7 @@ impl FollowerStream {
             session.offer_high_watermark(session.partition.high_watermark());
         } else {
             session.new_high_watermark();
+            self.measure(session, last.end_offset(), records.len());
         }
         let high_watermark = session.partition.high_watermark();
         let frames = self.replication.compression_for(session.replica).and_then(|saving| {
@@ -457,8 +473,19 @@ impl FollowerStream {
         Some(pushed)
     }
 
+    /// Producers wait only for in-sync followers. The waits for one that is set aside show when it may return.
+    fn measure(&self, session: &FollowerSession, end_offset: i64, bytes: usize) {
+        let is_awaited = || {
+            !session.is_catching_up()
+                || self.replication.metadata().topology().is_set_aside(session.replica)
+        };
+        let now = self.replication.now();
+        self.meter.lock().push(session.id.number, end_offset, bytes, now, is_awaited);
+    }
+
     fn end(&self, session: &FollowerSession) {
         self.sessions.lock().remove(&session.id.number);
+        self.meter.lock().forget(session.id.number);
         self.answer([Answer::Ended.encode(session.id.number)]);
     }
 

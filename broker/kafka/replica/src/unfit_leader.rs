@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use strandline_metadata::{PartitionRegistration, Topology};
 
+use super::leader::FAST_MEMBERS_MIN;
 use super::leadership_transfer::{CONCURRENT_TRANSFERS, TRANSFER_TIMEOUT_MAX, Transfer};
 use super::partition::Partition;
 use super::replication::Replication;
@@ -30,8 +32,9 @@ impl Replication {
                 // It may lead again while it is the only in-sync replica, or on request.
                 self.transfer_all(self.to_followers(&topology, |_| true), "it is set aside").await;
             }
-            if topology.index != settled_index {
-                match self.to_reachable_followers(&topology).await {
+            let cut_off = self.peer_failures().cut_off.clone();
+            if topology.index != settled_index || !cut_off.is_empty() {
+                match self.to_reachable_followers(&topology, &cut_off).await {
                     Some(transfers) => self.transfer_all(transfers, UNREACHABLE).await,
                     None => settled_index = topology.index,
                 }
@@ -70,32 +73,43 @@ impl Replication {
     }
 
     /// Heartbeats and replication use different ports. If only the second is blocked, or only the links
-    /// to its followers are cut, a leader stays alive and refuses all writes. The follower that was last
-    /// in sync has every committed record. It takes over if it cannot reach this broker, and can reach
-    /// enough others, so the leadership never moves back and forth.
+    /// to its followers are cut, a leader stays alive and commits nothing. A follower with every
+    /// committed record takes over if it cannot reach this broker, and can reach enough others. The
+    /// leadership therefore never moves back and forth.
     ///
     /// `None` if no partition is stuck in that way.
-    async fn to_reachable_followers(&self, topology: &Topology) -> Option<Vec<Transfer>> {
-        let candidates = |it: &PartitionRegistration| -> Vec<i32> {
-            let is_candidate = |id: &i32| it.isr.len() < it.min_isr && topology.is_live(*id, None);
-            it.eligible.iter().copied().filter(is_candidate).collect()
-        };
+    async fn to_reachable_followers(
+        &self,
+        topology: &Topology,
+        cut_off: &[i32],
+    ) -> Option<Vec<Transfer>> {
         let led = self.transferable(topology);
-        let asked: BTreeSet<i32> = led.flat_map(|(_, it)| candidates(it)).collect();
-        asked.first()?;
-        let mut reached = BTreeMap::new();
-        for candidate in asked {
-            reached.extend(self.replication_peers(candidate).await.map(|peers| (candidate, peers)));
-        }
+        let asked: BTreeSet<i32> = led.flat_map(|(_, it)| successors(it, cut_off).0).collect();
+        let asked = asked.into_iter().filter(|id| topology.is_live(*id, None));
+        let answers = join_all(asked.map(async |id| (id, self.replication_peers(id).await))).await;
+        answers.first()?;
+        let reached: BTreeMap<_, _> = answers.into_iter().collect();
         let transfers = self.transferable(topology).filter_map(|(tp, it)| {
-            let can_lead = |peers: &Vec<i32>| {
+            let (candidates, needed) = successors(it, cut_off);
+            let can_lead = |id: &i32| {
+                let Some(Some(peers)) = reached.get(id) else { return false };
                 let followers = it.replicas.iter().filter(|id| peers.contains(id));
-                !peers.contains(&it.leader) && followers.count() + 1 >= it.min_isr
+                !peers.contains(&it.leader) && followers.count() + 1 >= needed
             };
-            let successor =
-                candidates(it).into_iter().find(|id| reached.get(id).is_some_and(can_lead))?;
+            let successor = candidates.into_iter().find(can_lead)?;
             Some(Transfer { tp, leader_epoch: it.leader_epoch, successor, timeout: None })
         });
         Some(transfers.collect())
     }
+}
+
+/// The replicas that may take over from a leader which has lost too many followers, and how many
+/// replicas they need for their own ISR.
+fn successors(partition: &PartitionRegistration, cut_off: &[i32]) -> (Vec<i32>, usize) {
+    if partition.isr.len() < partition.min_isr {
+        return (partition.eligible.to_vec(), partition.min_isr);
+    }
+    let lost: Vec<i32> = partition.isr.iter().copied().filter(|id| cut_off.contains(id)).collect();
+    let needed = partition.min_isr.max(FAST_MEMBERS_MIN);
+    (if partition.isr.len() - lost.len() < needed { lost } else { Vec::new() }, needed)
 }

@@ -269,6 +269,13 @@ impl Journal {
         (count, Duration::from_micros(counters.last_write_micros.load(Ordering::Relaxed)))
     }
 
+    /// How long the longest write took that has ended since the last call; zero without one.
+    #[must_use]
+    pub fn take_longest_write(&self) -> Duration {
+        let longest = &self.core.store.counters.longest_write_micros;
+        Duration::from_micros(longest.swap(0, Ordering::Relaxed))
+    }
+
     /// Makes the journal write soon, an empty group if nothing else waits, to measure an idle disk.
     pub fn probe(&self) {
         self.core.queue.request_probe();

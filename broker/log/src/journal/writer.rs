@@ -363,6 +363,7 @@ impl Writer {
         let pieces = u32::try_from(group.len.div_ceil(TIMED_BYTES)).unwrap_or(u32::MAX);
         let micros = u64::try_from((took / pieces).as_micros()).unwrap_or(u64::MAX);
         store.counters.last_write_micros.store(micros, Ordering::Relaxed);
+        store.counters.longest_write_micros.fetch_max(micros, Ordering::Relaxed);
         Counters::add(&store.counters.groups, 1);
         store.options.durable_sequence.store(group.sequence.cast_signed(), Ordering::Relaxed);
         tracing::trace!(sequence = group.sequence, bytes = group.len, "group durable");

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) struct Counters {
     pub(crate) groups: AtomicU64,
     pub(crate) last_write_micros: AtomicU64,
+    pub(crate) longest_write_micros: AtomicU64,
     pub(crate) bytes_written: AtomicU64,
     pub(crate) bytes_acknowledged: AtomicU64,
     pub(crate) bytes_copied: AtomicU64,

@@ -42,6 +42,7 @@ use super::RequestContext;
 use super::fetch::FetchSessions;
 use super::init_producer_id::ProducerIds;
 use super::produce::Refusals;
+use crate::server::reconnect::Reconnects;
 
 /// What a [`Broker`] is made of.
 #[derive(Debug)]
@@ -121,6 +122,7 @@ pub struct Broker {
     pub(crate) stopping: CancellationToken,
     /// Closed when the grace period after that is over, and while others stand in for a broker whose disk hangs.
     pub(crate) gate: Arc<Gate>,
+    pub(crate) reconnects: Reconnects,
 }
 
 impl BrokerParts {
@@ -196,6 +198,7 @@ impl Broker {
             blocking: tenancy.shares(None).blocking.clone(),
             stopping: supervisor.stopping(Phase::Clients),
             gate: Arc::default(),
+            reconnects: Reconnects::default(),
             journal: parts.journal,
             tier: parts.tier,
             restore_points: parts.restore_points,
@@ -235,6 +238,10 @@ impl Broker {
         supervisor.spawn("login_revocation", Phase::Background, self.users.clone().revoke_logins());
         let keeping = Arc::clone(&self.gate).close_while_relieved(self.metadata.refuses_clients());
         supervisor.spawn("client_gate", Phase::Background, keeping);
+        let this = Arc::clone(self);
+        supervisor.spawn("client_reconnects", Phase::Clients, async move {
+            this.reconnects.run(&this.metadata, &this.settings).await;
+        });
         let this = Arc::clone(self);
         supervisor.spawn("telemetry", Phase::Background, async move {
             if let Some(exporter) = &this.exporter {

@@ -14,7 +14,7 @@
 //!
 //! **Cancellation.** All state lives in [`Connection`]; the futures in its `select!` may be dropped at any
 //! point. Handlers are dropped only when the broker's gate is closed or the tenant is suspended, and
-//! fetches on a revocation.
+//! fetches on a revocation or a [reconnect](super::reconnect).
 
 mod authentication;
 
@@ -42,6 +42,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::frame::{Frame, FrameError, FrameReader};
+use super::reconnect::{Reconnect, close_gently};
 use super::send_buffer::SendBuffer;
 use crate::api::dispatch::{self, PendingReply, Reply, StartedRequest};
 use crate::api::request::{Incoming, RequestError};
@@ -56,6 +57,8 @@ pub(super) enum CloseReason {
     Peer,
     #[error("the broker is disconnecting its clients")]
     Shutdown,
+    #[error("its client is to look for new leaders")]
+    Reconnect,
     #[error("idle")]
     Idle,
     #[error("the peer does not read its responses")]
@@ -82,7 +85,7 @@ impl CloseReason {
     /// `None` if it is no error of the peer.
     pub(super) fn metric_label(&self) -> Option<&'static str> {
         match self {
-            Self::Peer | Self::Shutdown | Self::Idle | Self::Io(_) => None,
+            Self::Peer | Self::Shutdown | Self::Reconnect | Self::Idle | Self::Io(_) => None,
             Self::Frame(FrameError::Closed | FrameError::Io(_)) => None,
             Self::Frame(FrameError::Truncated) => Some("truncated"),
             Self::Frame(FrameError::BadLength { .. }) => Some("frame_length"),
@@ -105,6 +108,7 @@ enum Event {
     Frame(Result<Frame, FrameError>),
     Shutdown,
     Revoked,
+    Reconnect,
     Timer,
 }
 
@@ -121,6 +125,7 @@ pub(super) struct Connection<S> {
     seat: Option<Seat>,
     /// Lists the connection among the clients, from its first request after the login.
     registration: Option<Registration>,
+    reconnect: Reconnect,
     pending: VecDeque<PendingReply>,
     held: Option<Incoming>,
     /// Of the responses that are not written yet.
@@ -140,6 +145,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         let idle_limit = u64::try_from(idle).map_or(Duration::MAX, Duration::from_millis);
         Self {
             reader: FrameReader::new(limit, broker.memory.clone()),
+            reconnect: broker.reconnects.join(),
             broker,
             stream,
             send_buffer: SendBuffer::default(),
@@ -200,6 +206,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
         if answers_earlier || matches!(ended, CloseReason::Refused(_)) {
             let _ = self.write().await;
         }
+        if matches!(ended, CloseReason::Reconnect) && self.write().await.is_ok() {
+            close_gently(&mut self.stream).await;
+        }
         ended
     }
 
@@ -238,6 +247,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 frame = self.reader.next(&mut self.stream), if may_read => Event::Frame(frame),
                 () = &mut stopping, if !stopped => Event::Shutdown,
                 () = &mut revoking => Event::Revoked,
+                () = self.reconnect.due(), if self.pending.is_empty() => Event::Reconnect,
                 () = &mut timer => Event::Timer,
                 // Reached only if nothing is ready: waiting lets others run, as a yield does.
                 never = poll_fn(|_| {
@@ -250,6 +260,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 Event::Frame(frame) => self.receive(frame.map_err(frame_close_reason)?).await?,
                 Event::Shutdown => stopped = true,
                 Event::Revoked => return Err(CloseReason::Revoked),
+                Event::Reconnect => return Err(CloseReason::Reconnect),
                 Event::Timer => {
                     self.check_time()?;
                     timer.as_mut().reset(self.next_check());
@@ -323,6 +334,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             _ => self.register().received(incoming.bytes, received),
         }
         let is_fetch = matches!(incoming.api, ApiKey::Fetch | ApiKey::ShareFetch);
+        self.reconnect.is_exempt |=
+            matches!(incoming.api, ApiKey::ShareFetch | ApiKey::ShareAcknowledge);
         let begun = {
             let mut beginning = pin!(dispatch::begin(&self.broker, &mut self.context, incoming));
             match beginning.as_mut().now_or_never() {
@@ -342,6 +355,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                             biased;
                             () = revoked(password) => Err(CloseReason::Revoked),
                             begun = beginning => begun.map_err(CloseReason::from),
+                            () = self.reconnect.due(), if is_fetch => Err(CloseReason::Reconnect),
                         }
                     };
                     let (written, begun) = tokio::join!(writing, waiting);
@@ -404,7 +418,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                 (bytes, mute)
             }
             Reply::Nothing { mute } => {
-                self.last_activity = Instant::now();
+                (self.last_activity, self.reconnect.is_exempt) = (Instant::now(), true);
                 (0, mute)
             }
             Reply::Close(reason) => return Err(CloseReason::Refused(reason)),

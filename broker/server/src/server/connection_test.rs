@@ -109,9 +109,12 @@ async fn next_response(stream: &mut (impl AsyncRead + Unpin)) -> Option<i32> {
     tokio::time::timeout(TIMEOUT, reading).await.unwrap()
 }
 
-/// Sends `requests` after one that waits for durability until they have been received and, if
-/// `stop`, the broker stops. Returns all responses until the connection is closed.
-async fn answered_behind_pending(requests: &[Vec<u8>], stop: bool) -> Vec<i32> {
+/// Sends `requests` after one that waits for durability until they have been received and
+/// `meanwhile` has happened. Returns all responses until the connection is closed.
+async fn answered_behind_pending(
+    requests: &[Vec<u8>],
+    meanwhile: fn(&Broker, &CancellationToken),
+) -> Vec<i32> {
     let dir = tempfile::tempdir().unwrap();
     let broker = broker(dir.path()).await;
     let (metadata, bound) = (broker.metadata.clone(), "127.0.0.1:9092".parse().unwrap());
@@ -119,7 +122,7 @@ async fn answered_behind_pending(requests: &[Vec<u8>], stop: bool) -> Vec<i32> {
     let listener = Listener::new(&broker.settings, &address, bound).unwrap();
     let context = RequestContext::new(0, Arc::new(listener), bound, bound);
     let (near, mut far) = tokio::io::duplex(1 << 20);
-    let mut connection = Box::new(Connection::new(broker, near, context));
+    let mut connection = Box::new(Connection::new(Arc::clone(&broker), near, context));
     let (durable, waiting) = tokio::sync::oneshot::channel::<()>();
     connection.pending.push_back(Box::pin(async move {
         waiting.await.unwrap();
@@ -135,10 +138,8 @@ async fn answered_behind_pending(requests: &[Vec<u8>], stop: bool) -> Vec<i32> {
     {
         let mut serving = Box::pin(connection.run(&shutdown));
         assert!(futures::poll!(&mut serving).is_pending());
-        if stop {
-            shutdown.cancel();
-            assert!(futures::poll!(&mut serving).is_pending());
-        }
+        meanwhile(&broker, &shutdown);
+        assert!(futures::poll!(&mut serving).is_pending());
         durable.send(()).unwrap();
         serving.await;
     }
@@ -154,7 +155,7 @@ async fn answered_behind_pending(requests: &[Vec<u8>], stop: bool) -> Vec<i32> {
 #[tokio::test]
 async fn a_waiting_request_before_a_malformed_one_is_answered() {
     for last in [request(3, 1, 3, &i32::MAX.to_be_bytes()), i32::MAX.to_be_bytes().to_vec()] {
-        assert_eq!(Box::pin(answered_behind_pending(&[last], false)).await, [0]);
+        assert_eq!(Box::pin(answered_behind_pending(&[last], |_, _| {})).await, [0]);
     }
 }
 
@@ -162,5 +163,13 @@ async fn a_waiting_request_before_a_malformed_one_is_answered() {
 async fn finished_responses_are_written_at_a_shutdown() {
     // The first is held, the second stays unread.
     let requests = [api_versions(1), api_versions(2)];
-    assert_eq!(Box::pin(answered_behind_pending(&requests, true)).await, [0, 1]);
+    let answered = answered_behind_pending(&requests, |_, shutdown| shutdown.cancel());
+    assert_eq!(Box::pin(answered).await, [0, 1]);
+}
+
+#[tokio::test]
+async fn a_connection_with_requests_in_flight_ends_only_after_their_responses() {
+    let requests = [api_versions(1), api_versions(2)];
+    let answered = answered_behind_pending(&requests, |broker, _| broker.reconnects.begin_round());
+    assert_eq!(Box::pin(answered).await, [0, 1, 2]);
 }

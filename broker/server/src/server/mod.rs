@@ -11,6 +11,7 @@ pub mod frame;
 mod handshake;
 mod lifecycle;
 mod read_ahead;
+pub(crate) mod reconnect;
 mod send_buffer;
 mod unauthenticated;
 

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use serde_json::json;
+use strandline_admin::answer::check;
 use strandline_admin::departure::{replicas, set_held};
+use strandline_admin::outage::through_outage;
 use strandline_client::Client;
 use strandline_protocol::messages::{DescribeClusterRequest, ListPartitionReassignmentsRequest};
 use strandline_settings::own_settings::BROKER_HELD;
@@ -53,7 +55,7 @@ pub(super) async fn watch(
     let client = bootstrap.connect().await?;
     let (mut shown, mut since) = (None, Instant::now());
     loop {
-        let progress = progress(&client, node).await?;
+        let progress = through_outage(|| progress(&client, node)).await?;
         if progress != Progress::Absent && std::mem::take(&mut check_routes) {
             routes::check(&client, &bootstrap.resolve()?.1, &[node], LISTEN_TIMEOUT).await?;
             set_held(&client, node, false).await?;
@@ -81,7 +83,7 @@ pub(super) async fn watch(
                 replicas > 0 || !is_known_as_held(&client, node).await,
                 "broker {node} is held: release it with --check-routes"
             );
-            let down = brokers_down(&client).await?;
+            let down = through_outage(|| brokers_down(&client)).await?;
             for id in &down {
                 note(format!(
                     "broker {id} is down. Unless it is drained, broker {node} gets its share only \
@@ -115,11 +117,11 @@ async fn progress(client: &Client, node: i32) -> Result<Progress> {
     }
     let request = ListPartitionReassignmentsRequest { topics: None, ..Default::default() };
     let moving = client.request(&request).await?;
-    ensure!(
-        moving.error_code == 0,
-        "cannot list partition reassignments: error {}",
-        moving.error_code
-    );
+    check(
+        moving.error_code,
+        moving.error_message.as_deref(),
+        "cannot list partition reassignments",
+    )?;
     let partitions = moving.topics.iter().flat_map(|topic| &topic.partitions);
     let coming = partitions.filter(|partition| partition.adding_replicas.contains(&node)).count();
     Ok(Progress::Joined(replicas(client, node).await?.max(coming), coming))

@@ -29,7 +29,6 @@ use tokio::sync::Notify;
 
 use self::disk_space::DiskSpace;
 pub use self::recovering::RecoveringLog;
-pub(crate) use self::writes::AppendPause;
 use self::writes::WriteGate;
 use super::epoch_history::EpochHistory;
 use super::event_log::PartitionEvent;
@@ -245,6 +244,12 @@ impl Partition {
     /// The end of the log when this replica became the leader. `None` on followers.
     pub fn epoch_start_offset(&self) -> Option<i64> {
         self.state.lock().replica.leader().map(Leader::epoch_start_offset)
+    }
+
+    /// Whether this broker leads, and cannot show the records of former epochs before more replicas are
+    /// in sync. No broker stores the high watermark, so a restart has that effect.
+    pub fn hides_records(&self) -> bool {
+        self.with_leader(|it| !it.has_min_isr() && it.high_watermark() < it.epoch_start_offset())
     }
 
     /// False on followers.

@@ -518,6 +518,167 @@ impl ReachAnswer {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct WaitRequest {
+    pub step_aside: bool,
+}
+
+impl WaitRequest {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.step_aside = r.bool()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.bool(s.step_aside);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl WaitRequest {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.step_aside = g.bool();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for WaitRequest {
+    const NAME: &'static str = "WaitRequest";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl WaitRequest {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 193;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct WaitAnswer {
+    pub is_drained: bool,
+    pub replicas: Vec<ReplicaWait>,
+}
+
+impl WaitAnswer {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.is_drained = r.bool()?;
+        s.replicas = r.array(f, "replicas", |r| Ok(ReplicaWait::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.bool(s.is_drained);
+        w.array(f, &s.replicas, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl WaitAnswer {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.is_drained = g.bool();
+        s.replicas = (0..g.count()).map(|_| ReplicaWait::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ReplicaWait {
+    pub broker_id: i32,
+    pub ended_micros: i64,
+    pub recent_micros: i64,
+}
+
+impl ReplicaWait {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.broker_id = r.i32()?;
+        s.ended_micros = r.i64()?;
+        s.recent_micros = r.i64()?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i32(s.broker_id);
+        w.i64(s.ended_micros);
+        w.i64(s.recent_micros);
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ReplicaWait {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.broker_id = g.i32();
+        s.ended_micros = g.i64();
+        s.recent_micros = g.i64();
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for WaitAnswer {
+    const NAME: &'static str = "WaitAnswer";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl WaitAnswer {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 194;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct EndsRequest {
     pub partitions: Vec<EndOf>,
 }

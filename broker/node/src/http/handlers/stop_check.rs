@@ -70,8 +70,7 @@ pub(super) async fn check(cx: &Session, CheckStop { broker }: CheckStop) -> Resu
                 ));
             } else if let Some(replication) = replication {
                 replication.prepare_stop_of(broker).await;
-                let text =
-                    format!("broker {slow} has a slow disk, and is catching up for this stop");
+                let text = format!("broker {slow} is slow, and is catching up for this stop");
                 check.blockers.extend(impact.behind.first().map(|_| text));
             }
         }

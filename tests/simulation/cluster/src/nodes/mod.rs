@@ -21,6 +21,7 @@ mod recovery;
 mod replicas;
 mod restore;
 mod scenarios;
+mod single;
 mod storage;
 mod traffic;
 mod truth;
@@ -55,8 +56,11 @@ const RANDOM: History = History { name: "nodes", run: random_history };
 /// The random histories, in the proportions that find bugs soonest.
 pub(crate) const MIX: &[History] = {
     let (brief, storage, lifecycle) = (brief::RANDOM, storage::RANDOM, lifecycle::RANDOM);
-    let (recovery, traffic) = (recovery::RANDOM, traffic::RANDOM);
-    &[brief, storage, brief, lifecycle, brief, RANDOM, brief, storage, brief, traffic, recovery]
+    let (recovery, traffic, single) = (recovery::RANDOM, traffic::RANDOM, single::RANDOM);
+    &[
+        brief, storage, brief, lifecycle, brief, RANDOM, brief, storage, brief, traffic, recovery,
+        single,
+    ]
 };
 
 pub(crate) const HISTORIES: &[History] = &[
@@ -66,6 +70,7 @@ pub(crate) const HISTORIES: &[History] = &[
     lifecycle::RANDOM,
     recovery::RANDOM,
     traffic::RANDOM,
+    single::RANDOM,
     WRONG_CLOCKS,
     VOTER_CHANGE,
     CUT_FOLLOWERS,

@@ -96,10 +96,13 @@ impl Cluster {
         slow.is_some_and(|slow| slow.needed_until_ms.is_some())
     }
 
-    fn expect_fast_writes(&mut self, time: Duration) {
-        let is_slow = |it: &Self| it.product.clients.ledger.lock().longest_wait() > seconds(1);
-        if self.run_until(time, is_slow) {
-            fail("a write has waited for a second");
+    pub(super) fn expect_fast_writes(&mut self, time: Duration) {
+        self.expect_waits_below(seconds(1), time);
+    }
+
+    pub(super) fn expect_waits_below(&mut self, limit: Duration, time: Duration) {
+        if self.run_until(time, |it| it.product.clients.ledger.lock().longest_wait() > limit) {
+            fail(format_args!("a write has waited for {limit:?}"));
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use strandline_admin_api::types::{CheckStop, GetHealth, Health};
+use strandline_metadata::{SlowBroker, SlowCause};
 use strandline_transport::NodeId;
 
 use super::Cluster;
@@ -28,10 +29,13 @@ const PROBE_NOTICE_TIMEOUT: Duration = Duration::from_secs(20);
 /// A report that takes longer is not green.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A disk is judged by its writes, which takes some time.
-const DISK_NOTICE_TIME: Duration = Duration::from_secs(10);
+/// A disk or a link is judged by its writes, which takes some time.
+const DISK_NOTICE_TIME: Duration = Duration::from_secs(15);
 
-/// A disk that has been fast for this long is no reason to set its broker aside.
+/// The time of a packet between two continents.
+const DISTANCE_MAX: Duration = Duration::from_millis(200);
+
+/// A fault that has healed this long ago is no reason to set a broker aside.
 const SLOWNESS_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// Asks a random broker for the health report every few seconds.
@@ -39,8 +43,8 @@ const SLOWNESS_AGE_MAX: Duration = Duration::from_secs(60);
 pub(super) struct HealthWatch {
     asked: Option<(NodeId, Arc<OnceLock<Option<Health>>>)>,
     next: Duration,
-    /// When the disk of each node was last slow, or seemed so.
-    slowed: BTreeMap<NodeId, Duration>,
+    /// When each node last had a fault that delays writes, and whether its disk seemed slow.
+    slowed: BTreeMap<(NodeId, bool), Duration>,
     set_aside: Option<i32>,
     live_since: BTreeMap<NodeId, Duration>,
 }
@@ -73,19 +77,36 @@ impl HealthWatch {
         self.live_since = live.map(since).collect();
     }
 
-    /// No fault of the network, the store or a clock sets a broker aside.
+    /// Neither distance nor a fault of the store or a clock sets a broker aside, and no fault of the
+    /// network is blamed on a disk.
     fn check_slow_broker(&mut self, cluster: &Cluster) {
         for (fault, _) in cluster.faults().all() {
-            if let Fault::SlowDisk(node, _) | Fault::HungDisk(node) | Fault::Pause(node) = fault {
-                self.slowed.insert(node, now());
-            }
+            let (nodes, is_disk) = match fault {
+                Fault::SlowDisk(node, _)
+                | Fault::StallingDisk(node)
+                | Fault::HungDisk(node)
+                | Fault::FullDisk(node)
+                | Fault::Pause(node) => ([node; 2], true),
+                Fault::NarrowLink(node, _) | Fault::Firewall(node) => ([node; 2], false),
+                Fault::Cut(a, b) | Fault::BlockedPort(a, b) => ([a, b], false),
+                Fault::Delay(a, b, delay) if delay > DISTANCE_MAX => ([a, b], false),
+                _ => continue,
+            };
+            self.slowed.extend(nodes.map(|node| ((node, is_disk), now())));
         }
         let Some(topology) = cluster.newest().map(|newest| newest.topology()) else { return };
         let slow = topology.slow_broker().map(|slow| slow.id);
-        if let Some(id) = slow.filter(|_| slow != self.set_aside) {
+        if let Some(SlowBroker { id, cause, .. }) =
+            topology.slow_broker().filter(|_| slow != self.set_aside)
+        {
             trace::event("brokers set aside", node_id(id));
-            if self.slowed.get(&node_id(id)).is_none_or(|at| now() > *at + SLOWNESS_AGE_MAX) {
-                fail(format_args!("node {id} is set aside, and has a fast disk"));
+            let had = |is_disk| {
+                self.slowed
+                    .get(&(node_id(id), is_disk))
+                    .is_some_and(|at| now() <= *at + SLOWNESS_AGE_MAX)
+            };
+            if !had(true) && (cause == Some(SlowCause::Disk) || !had(false)) {
+                fail(format_args!("node {id} is set aside for {cause:?}, and has no such fault"));
             }
         }
         self.set_aside = slow.or_else(|| self.set_aside.filter(|_| !cluster.is_healthy()));
@@ -142,8 +163,14 @@ impl Cluster {
     /// every partition that accepted writes has to continue.
     pub(super) fn check_stop(&mut self) {
         let is_unnoticed = |(fault, since): &(Fault, Duration)| {
-            matches!(fault, Fault::HungDisk(_) | Fault::FullDisk(_) | Fault::SlowDisk(..))
-                && (now() < *since + DISK_NOTICE_TIME || self.faults().has(Fault::Idle))
+            matches!(
+                fault,
+                Fault::HungDisk(_)
+                    | Fault::FullDisk(_)
+                    | Fault::SlowDisk(..)
+                    | Fault::StallingDisk(_)
+                    | Fault::NarrowLink(..)
+            ) && (now() < *since + DISK_NOTICE_TIME || self.faults().has(Fault::Idle))
         };
         let Some(asked) = self.any_node() else { return };
         if self.faults().all().iter().any(is_unnoticed) || self.voters.is_none() {

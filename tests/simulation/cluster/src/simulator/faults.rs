@@ -37,6 +37,10 @@ pub(crate) enum Fault {
     Firewall(NodeId),
     /// Packets between the two take up to this much longer.
     Delay(NodeId, NodeId, Duration),
+    /// Each stream of replication and other bulk data to the node carries so many bytes a second.
+    NarrowLink(NodeId, usize),
+    /// One write in six takes two seconds.
+    StallingDisk(NodeId),
     /// A write takes up to this long.
     SlowDisk(NodeId, Duration),
     /// No write completes.
@@ -156,12 +160,23 @@ impl Faults {
 
     pub(crate) fn has_healthy_link(&self, a: NodeId, b: NodeId) -> bool {
         let connects = self.can_connect(a, b) && self.can_connect(b, a);
-        connects && !self.blocks_bulk(a, b) && self.delay(a, b) <= HEALTHY_DELAY_MAX
+        let is_narrow = a != b && self.bandwidth(a).or_else(|| self.bandwidth(b)).is_some();
+        connects && !is_narrow && !self.blocks_bulk(a, b) && self.delay(a, b) <= HEALTHY_DELAY_MAX
+    }
+
+    /// The bytes a second of a narrow link.
+    pub(super) fn bandwidth(&self, to: NodeId) -> Option<usize> {
+        self.active.lock().iter().find_map(|(fault, _)| match *fault {
+            Fault::NarrowLink(node, rate) if node == to => Some(rate),
+            _ => None,
+        })
     }
 
     pub(crate) fn has_healthy_disk(&self, node: NodeId) -> bool {
-        !self.any(|fault| [Fault::FullDisk(node), Fault::FailingDisk(node)].contains(&fault))
-            && self.disk_delay(node) <= HEALTHY_DELAY_MAX
+        !self.any(|fault| {
+            [Fault::FullDisk(node), Fault::FailingDisk(node), Fault::StallingDisk(node)]
+                .contains(&fault)
+        }) && self.disk_delay(node) <= HEALTHY_DELAY_MAX
     }
 
     fn longest(&self, time: impl Fn(Fault, Duration) -> Option<Duration>) -> Duration {
@@ -196,6 +211,9 @@ impl Faults {
     pub(crate) fn disk_time(&self, node: NodeId) -> Duration {
         let delay = self.longest(|fault, end| match fault {
             Fault::SlowDisk(slow, delay) if slow == node => Some(about(delay)),
+            Fault::StallingDisk(it) if it == node && random::one_in(6) => {
+                Some(Duration::from_secs(2))
+            }
             Fault::HungDisk(hung) if hung == node => Some(end.saturating_sub(now())),
             _ => None,
         });

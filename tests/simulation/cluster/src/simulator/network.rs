@@ -22,6 +22,9 @@ use super::{random, trace};
 /// A sender waits while its peer has this many bytes to read.
 const WINDOW_BYTES: usize = 8 << 20;
 
+/// A narrow link carries the bytes of a second in this many parts.
+const NARROW_STEPS: u32 = 10;
+
 /// A clone is the same network.
 #[derive(Debug, Clone)]
 pub(crate) struct Network {
@@ -82,6 +85,8 @@ struct Frames {
     last_sent: Duration,
     arrived: VecDeque<Frame>,
     unread_bytes: usize,
+    /// What a narrow link has carried of the first travelling frames.
+    carried_bytes: usize,
     has_no_reader: bool,
 }
 
@@ -229,7 +234,10 @@ impl Network {
         if is_dropped {
             return self.send(now() + random::millis(50..400), Packet::Frames(pipe));
         }
-        let next = || pipe.frames.lock().travelling.pop_front_if(|(arrival, _)| *arrival <= now());
+        let is_bulk = pipe.connection.kind == Kind::Bulk && nodes.0 != nodes.1;
+        let rate = self.faults.bandwidth(nodes.1).filter(|_| is_bulk);
+        pipe.frames.lock().carried_bytes += rate.unwrap_or(0) / NARROW_STEPS as usize;
+        let next = || pipe.frames.lock().pop_due(rate.is_some());
         while let Some((_, frame)) = next() {
             if let Frame::Data(bytes) = &frame {
                 trace::record((nodes, strandline_checksum::crc32c(bytes)));
@@ -244,7 +252,11 @@ impl Network {
         pipe.changed.notify_waiters();
         let later = pipe.frames.lock().travelling.front().map(|(arrival, _)| *arrival);
         if let Some(arrival) = later {
-            self.send(arrival, Packet::Frames(pipe));
+            let step =
+                rate.map_or(Duration::ZERO, |_| now() + Duration::from_secs(1) / NARROW_STEPS);
+            self.send(arrival.max(step), Packet::Frames(pipe));
+        } else {
+            pipe.frames.lock().carried_bytes = 0;
         }
     }
 
@@ -271,6 +283,16 @@ impl Network {
             }
             !connection.is_broken()
         });
+    }
+}
+
+impl Frames {
+    fn pop_due(&mut self, is_narrow: bool) -> Option<(Duration, Frame)> {
+        let (_, frame) = self.travelling.front().filter(|(arrival, _)| *arrival <= now())?;
+        if is_narrow && let Frame::Data(bytes) = frame {
+            self.carried_bytes = self.carried_bytes.checked_sub(bytes.len())?;
+        }
+        self.travelling.pop_front()
     }
 }
 

@@ -40,6 +40,7 @@ const KINDS: &[Kind] = &[
     },
     |node, _| vec![Fault::SlowDisk(node, Duration::from_millis(pick(&[40, 300, 2_000])))],
     |node, _| vec![Fault::HungDisk(node)],
+    |node, _| vec![Fault::StallingDisk(node)],
     |node, _| vec![Fault::FullDisk(node)],
     |node, _| {
         let ms = pick(&[60_000, 3_600_000, 400 * 86_400_000]);
@@ -51,6 +52,7 @@ const KINDS: &[Kind] = &[
 /// What only whole nodes notice.
 pub(crate) const NODE_KINDS: &[Kind] = &[
     |node, others| some_of(others).into_iter().map(|it| Fault::BlockedPort(node, it)).collect(),
+    |node, _| vec![Fault::NarrowLink(node, pick(&[100, 2_000]))],
     |node, others| {
         let delay = Duration::from_millis(pick(&[300, 3_000, 20_000]));
         one_or_all(node, others).map(|node| Fault::SlowStore(node, delay)).collect()
@@ -133,7 +135,9 @@ impl Schedule {
         let faults = pick(&self.kinds)(victim, &others);
         let longest_ms = match faults[..] {
             [Fault::Idle] => 20 * self.duration_ms_max.min(10_000),
-            [Fault::SlowDisk(..)] => self.duration_ms_max.max(8_000),
+            [Fault::SlowDisk(..) | Fault::StallingDisk(_) | Fault::NarrowLink(..)] => {
+                self.duration_ms_max.max(15_000)
+            }
             _ => pick(&[300, 3_000, 10_000, u64::MAX]).min(self.duration_ms_max),
         };
         (faults, millis(1..longest_ms))

@@ -189,7 +189,9 @@ impl Tailer<'_> {
     fn has_records(&self) -> Option<bool> {
         let is_slowed = self.clients.faults.any(|fault| match fault {
             Fault::Pause(node) | Fault::Firewall(node) => node == self.node,
-            Fault::SlowDisk(node, _) | Fault::HungDisk(node) => node == self.node,
+            Fault::SlowDisk(node, _) | Fault::HungDisk(node) | Fault::StallingDisk(node) => {
+                node == self.node
+            }
             _ => false,
         });
         let mut has_records = false;
