@@ -352,7 +352,7 @@ impl Metadata {
         suspects.wait(&queue.published, quorum).await;
     }
 
-    /// Whether a broker counted as alive within this time.
+    /// Whether a broker counted as alive within this time, and was not found silent since.
     pub fn was_live_within(&self, broker_id: i32, time: Duration) -> bool {
         let SharedState { last_live, quorum, .. } = &self.inner.shared;
         last_live.lock().get(&broker_id).is_some_and(|last| quorum.now() <= *last + time)

@@ -46,6 +46,9 @@ impl Metadata {
         let either = async {
             tokio::select! { () = answers => {}, () = exits => {} }
         };
-        timeout(SILENCE, either).await.is_err().then_some(broker_id)
+        timeout(SILENCE, either).await.err()?;
+        // librdkafka waits for its writes to a broker for as long as that is listed.
+        self.inner.shared.last_live.lock().remove(&broker_id);
+        Some(broker_id)
     }
 }

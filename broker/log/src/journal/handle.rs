@@ -181,11 +181,12 @@ impl Journal {
         self.logs().iter().for_each(|log| log.report_gaps());
     }
 
-    /// The numbers of the sealed files, in ascending order.
+    /// The numbers of the sealed files that hold records, in ascending order.
     #[must_use]
     pub fn sealed_files(&self) -> Vec<u64> {
         let files = self.core.store.files.all().into_iter();
-        files.filter(|file| file.sealed.load(Ordering::Acquire)).map(|file| file.number).collect()
+        let sealed = files.filter(|file| file.sealed.load(Ordering::Acquire) && !file.is_empty());
+        sealed.map(|file| file.number).collect()
     }
 
     /// Verifies the footer and the live batches of a sealed file. Damaged batches are reported to

@@ -20,6 +20,10 @@ use tokio_util::sync::CancellationToken;
 /// The time between two connections that are closed, which paces the logins that follow.
 const TURN: Duration = Duration::from_millis(2);
 
+/// The brokers begin in steps, so that a client has another one to ask, which knows of the silence too.
+const STEP: Duration = Duration::from_millis(250);
+const STEPS: usize = 4;
+
 /// The shortest time between two rounds, for a broker that is fenced again and again.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -44,6 +48,9 @@ impl Reconnects {
             let before = std::mem::replace(&mut known, metadata.topology());
             let silent = metadata.fenced_in_silence(&before, &known).await;
             if !silent.is_empty() && settings.get(&CONNECTIONS_FAILOVER_RESET_ENABLE) {
+                let earlier = known.live_brokers().filter(|it| it.broker_id < metadata.broker_id());
+                let steps = u32::try_from(earlier.count() % STEPS).unwrap_or(0) + 1;
+                sleep(STEP * steps).await;
                 tracing::info!(
                     ?silent,
                     "closing idle connections, so that clients look for the new leaders"

@@ -82,7 +82,8 @@ impl Blocks {
         let Some(journal) = journal.filter(|_| now() >= self.next_check) else { return };
         self.next_check = now() + CHECK_INTERVAL;
         let is_rewritten = || read(disk, &damage.path, damage.bytes.start) != Some([damage.first]);
-        if (damage.harm != Harm::Footer || !is_in_use || is_rewritten()) && is_intact(journal) {
+        let has_records = is_in_use && journal.sealed_files().contains(&damage.number);
+        if (damage.harm != Harm::Footer || !has_records || is_rewritten()) && is_intact(journal) {
             tracing::info!("the journal of node {} is whole again", damage.node);
             trace::count("blocks replaced", 1);
             let _ = disk.refuse_reads(&damage.path, 0..0);
