@@ -13,7 +13,7 @@ use crate::rounds::Rounds;
 use crate::row::Row;
 use crate::system::{Strandline, System};
 use crate::workloads::{
-    backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, growth,
+    backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, frozen, growth,
     headline, history, idle, key_order, latency, link, many_partitions, neighbour, packet_loss,
     partitions, perf_test, produce, production, rebalance, recovery, recovery_point, replay,
     replicated, replication, schemas, soak, start, tables, tails, tenants, tls, transactions,
@@ -190,6 +190,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("zones", zones::rows),
     ("link", link::rows),
     ("failover", failover::rows),
+    ("frozen", frozen::rows),
     ("transactions", transactions::rows),
     ("rebalance", rebalance::rows),
     ("tenants", tenants::rows),
@@ -198,7 +199,7 @@ const METRICS: &[(&str, Metric)] = &[
 ];
 
 /// Groups that measure a new process or its timeouts, and so need no warm Kafka.
-const ABOUT_NEW_PROCESSES: [&str; 4] = ["start", "idle", "recovery", "failover"];
+const ABOUT_NEW_PROCESSES: [&str; 5] = ["start", "idle", "recovery", "failover", "frozen"];
 
 /// Names that `--only` takes.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {

@@ -13,16 +13,16 @@ use crate::load::{Leader, create_replicated_topic};
 use crate::row::{Row, Target};
 use crate::system::{Broker, System};
 
-const CLIENTS: [Client; 3] = [Client::Confluent, Client::Java, Client::FranzGo];
+pub(super) const CLIENTS: [Client; 3] = [Client::Confluent, Client::Java, Client::FranzGo];
 
 /// Records a second of each: fewer would hide short pauses.
-const RATE: u32 = 500;
+pub(super) const RATE: u32 = 500;
 
 /// Between two faults. librdkafka remembers a failed connection for 10 s, and franz-go asks for metadata every 5 s at most.
 const FAULT_INTERVAL: Duration = Duration::from_secs(11);
 
 /// Longest wait for a client.
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What happens to a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

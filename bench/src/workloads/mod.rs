@@ -9,6 +9,7 @@ pub(crate) mod counts;
 pub(crate) mod crowd;
 pub(crate) mod failover;
 pub(crate) mod files;
+pub(crate) mod frozen;
 pub(crate) mod growth;
 pub(crate) mod headline;
 pub(crate) mod history;
