@@ -479,8 +479,8 @@ impl FollowerStream {
             !session.is_catching_up()
                 || self.replication.metadata().topology().is_set_aside(session.replica)
         };
-        let now = self.replication.now();
-        self.meter.lock().push(session.id.number, end_offset, bytes, now, is_awaited);
+        let (now, tp) = (self.replication.now(), session.partition.topic_partition());
+        self.meter.lock().push((session.id.number, tp), end_offset, bytes, now, is_awaited);
     }
 
     fn end(&self, session: &FollowerSession) {

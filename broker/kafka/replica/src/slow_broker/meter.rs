@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use strandline_protocol::TopicPartition;
+
 /// One push in each such time is followed until its acknowledgement.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -12,13 +14,17 @@ const SAMPLE_AGE_MAX: Duration = Duration::from_secs(60);
 /// A wait behind more bytes than this counts as several waits, so that a busy follower is not slow.
 const TIMED_BYTES: u64 = 1 << 20;
 
+/// A wait counts before its end once it is this old, because a large batch can take minutes on a slow link.
+/// By then, a follower that is frozen or cut off is no longer waited for.
+const OVERDUE: Duration = Duration::from_secs(5);
+
 /// How long a wait that has ended is recent.
 const RECENT: Duration = Duration::from_secs(5);
 
 /// How long a leader has waited for one replica.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Wait {
-    /// The longest wait that has ended since the last report.
+    /// The longest wait that has ended since the last report, or is overdue.
     pub(super) ended: Duration,
     /// The longest of the last seconds, also one that continues.
     pub(super) recent: Duration,
@@ -27,6 +33,7 @@ pub(super) struct Wait {
 #[derive(Debug)]
 struct Sample {
     session: i32,
+    tp: TopicPartition,
     end_offset: i64,
     sent: Duration,
     /// All bytes that were pushed until then, and how many waits those in flight count as.
@@ -54,7 +61,7 @@ impl WaitMeter {
     /// Records of a session up to `end_offset` are on their way. `is_awaited` tells whether their wait counts.
     pub(crate) fn push(
         &mut self,
-        session: i32,
+        (session, tp): (i32, TopicPartition),
         end_offset: i64,
         bytes: usize,
         now: Duration,
@@ -68,6 +75,7 @@ impl WaitMeter {
             self.forget_old(now);
             self.samples.push_back(Sample {
                 session,
+                tp,
                 end_offset,
                 sent: now,
                 pushed: self.pushed,
@@ -105,10 +113,18 @@ impl WaitMeter {
         self.unanswered_since.map_or(Duration::ZERO, |since| now.saturating_sub(since))
     }
 
-    /// `None` if the follower has got no records lately.
-    pub(super) fn report(&mut self, now: Duration) -> Option<Wait> {
+    /// `None` if the follower has got no records lately. `is_uncommitted` tells whether producers still
+    /// wait for the records of a partition before an offset.
+    pub(super) fn report(
+        &mut self,
+        now: Duration,
+        is_uncommitted: impl Fn(TopicPartition, i64) -> bool,
+    ) -> Option<Wait> {
         self.forget_old(now);
-        let ended = std::mem::take(&mut self.ended);
+        let overdue = self.samples.iter().take_while(|it| now >= it.sent + OVERDUE);
+        let overdue = overdue.filter(|it| is_uncommitted(it.tp, it.end_offset));
+        let longest = overdue.map(|it| now.saturating_sub(it.sent) / it.pieces).max();
+        let ended = std::mem::take(&mut self.ended).max(longest.unwrap_or_default());
         let open = self.samples.front().map(|oldest| now.saturating_sub(oldest.sent));
         Some(Wait { ended, recent: open.max(self.recent(now))? })
     }
@@ -124,31 +140,51 @@ impl WaitMeter {
 
 #[cfg(test)]
 mod tests {
+    use strandline_protocol::Uuid;
+
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
+    const SESSION: (i32, TopicPartition) =
+        (1, TopicPartition { topic_id: Uuid::ZERO, partition: 0 });
 
     #[test]
     fn a_wait_behind_many_bytes_counts_as_several() {
         for (bytes, ended) in [(1_000, 2 * SECOND), (8 << 20, SECOND / 4)] {
             let mut meter = WaitMeter::default();
-            meter.push(1, 10, bytes, SECOND, || true);
+            meter.push(SESSION, 10, bytes, SECOND, || true);
             meter.hear([(2, 10), (1, 9)].into_iter(), 2 * SECOND);
             assert_eq!(
-                meter.report(2 * SECOND),
+                meter.report(2 * SECOND, |_, _| true),
                 Some(Wait { ended: Duration::ZERO, recent: SECOND })
             );
             meter.hear([(1, 10)].into_iter(), 3 * SECOND);
-            assert_eq!(meter.report(3 * SECOND), Some(Wait { ended, recent: 2 * SECOND }));
-            assert_eq!(meter.report(9 * SECOND), None);
+            assert_eq!(
+                meter.report(3 * SECOND, |_, _| true),
+                Some(Wait { ended, recent: 2 * SECOND })
+            );
+            assert_eq!(meter.report(9 * SECOND, |_, _| true), None);
+        }
+    }
+
+    #[test]
+    fn a_wait_without_an_end_counts_while_producers_wait_too() {
+        let mut meter = WaitMeter::default();
+        meter.push(SESSION, 10, 1, SECOND, || true);
+        for (second, is_uncommitted, ended) in [(5, true, 0), (7, true, 6), (8, false, 0)] {
+            let wait = meter.report(second * SECOND, |_, _| is_uncommitted).unwrap();
+            assert_eq!(wait.ended, ended * SECOND);
         }
     }
 
     #[test]
     fn a_follower_is_silent_from_its_first_unanswered_push() {
         let mut meter = WaitMeter::default();
-        (1..4).for_each(|second| meter.push(1, second.into(), 1, second * SECOND, || false));
-        assert_eq!((meter.silence(5 * SECOND), meter.report(5 * SECOND)), (4 * SECOND, None));
+        (1..4).for_each(|second| meter.push(SESSION, second.into(), 1, second * SECOND, || false));
+        assert_eq!(
+            (meter.silence(5 * SECOND), meter.report(5 * SECOND, |_, _| true)),
+            (4 * SECOND, None)
+        );
         meter.hear([].into_iter(), 5 * SECOND);
         assert_eq!(meter.silence(9 * SECOND), Duration::ZERO);
     }

@@ -108,8 +108,14 @@ impl Replication {
         let (journal, now) = (self.loads().journal(), self.now());
         let (ended, (count, last)) = (journal.take_longest_write(), journal.last_write());
         let disk = (count > 0).then(|| (self.node_id(), Wait { ended, recent: last.max(ended) }));
+        let is_uncommitted = |tp, end_offset| {
+            let led = self.partitions().get(&tp).filter(|it| it.leader_epoch().is_some());
+            led.is_some_and(|it| it.high_watermark() < end_offset)
+        };
         let meters = self.slow.meters.lock();
-        let followers = meters.iter().filter_map(|(id, it)| Some((*id, it.lock().report(now)?)));
+        let followers = meters
+            .iter()
+            .filter_map(|(id, it)| Some((*id, it.lock().report(now, is_uncommitted)?)));
         let micros = |time: Duration| i64::try_from(time.as_micros()).unwrap_or(i64::MAX);
         let replicas = followers.chain(disk).map(|(broker_id, wait)| ReplicaWait {
             broker_id,
