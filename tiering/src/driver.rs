@@ -601,7 +601,8 @@ impl TierDriver {
             return Ok(());
         }
         self.tier.retain(tp, partition.leader_epoch, log_start_offset).await?;
-        self.queue_sweep(partition)
+        self.queue_sweep(partition);
+        Ok(())
     }
 
     /// Where the log starts after `retention.*`, `None` if everything stays.

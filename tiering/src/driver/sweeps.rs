@@ -48,18 +48,19 @@ impl Sweeps {
 impl TierDriver {
     /// Looks for what crashes and failed uploads left behind: once per leadership, after failures,
     /// and again once the skipped objects are old enough.
-    pub(super) fn queue_sweep(&mut self, partition: &LedPartition) -> Result<(), TierError> {
+    pub(super) fn queue_sweep(&mut self, partition: &LedPartition) {
         let (tp, leader_epoch) = (partition.tp, partition.leader_epoch);
         let now = self.clock.unix_millis();
         let is_done = self.sweeps.last.get(&tp).is_some_and(|last| {
             last.leader_epoch == leader_epoch && last.again_ms.is_none_or(|again| now < again)
         });
         let is_restored = !is_same_life(leader_epoch, 0);
-        if !is_done && (self.tier.range(tp)?.is_some() || self.has_left(partition) || is_restored) {
+        // Orphans outlive the objects of a manifest that have all expired.
+        let was_tiered = self.tier.tiered_end_offset(tp) > 0;
+        if !is_done && (was_tiered || self.has_left(partition) || is_restored) {
             self.sweeps.last.insert(tp, LastSweep { leader_epoch, again_ms: None });
             self.sweeps.queue.push_back(tp);
         }
-        Ok(())
     }
 
     fn has_left(&self, partition: &LedPartition) -> bool {

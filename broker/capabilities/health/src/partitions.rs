@@ -86,9 +86,9 @@ pub(crate) fn findings(topology: &Topology, settings: &Settings) -> Vec<HealthFi
     let throttled = HealthKind::UnderReplicated.finding(
         "have replicas that are not in sync, and a replication throttle limits how fast they catch up",
         "They survive fewer failures than they should.",
-        "Raise the brokers' leader.replication.throttled.rate and follower.replication.throttled.rate. \
-         If no reassignment is running, remove leader.replication.throttled.replicas and \
-         follower.replication.throttled.replicas with: strandline topic alter TOPIC --unset CONFIG",
+        "If no reassignment is running, remove leader.replication.throttled.replicas and \
+         follower.replication.throttled.replicas with: strandline topic alter TOPIC --unset CONFIG. \
+         Otherwise wait, or raise the throttle of that reassignment.",
     );
     let crowded = HealthKind::UnderReplicated.finding(
         "have several replicas in one rack, although other racks have none",

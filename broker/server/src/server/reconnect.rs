@@ -20,9 +20,9 @@ use tokio_util::sync::CancellationToken;
 /// The time between two connections that are closed, which paces the logins that follow.
 const TURN: Duration = Duration::from_millis(2);
 
-/// The brokers begin in steps, so that a client has another one to ask, which knows of the silence too.
-const STEP: Duration = Duration::from_millis(250);
-const STEPS: usize = 4;
+/// When a broker begins, by its place among the live ones. The others know of the silence by the first
+/// time. A client may ask the frozen broker, and gets another try at the second, when it has reconnected.
+const DELAYS: [Duration; 2] = [Duration::from_millis(250), Duration::from_millis(1_500)];
 
 /// The shortest time between two rounds, for a broker that is fenced again and again.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
@@ -49,8 +49,7 @@ impl Reconnects {
             let silent = metadata.fenced_in_silence(&before, &known).await;
             if !silent.is_empty() && settings.get(&CONNECTIONS_FAILOVER_RESET_ENABLE) {
                 let earlier = known.live_brokers().filter(|it| it.broker_id < metadata.broker_id());
-                let steps = u32::try_from(earlier.count() % STEPS).unwrap_or(0) + 1;
-                sleep(STEP * steps).await;
+                sleep(DELAYS[earlier.count() % DELAYS.len()]).await;
                 tracing::info!(
                     ?silent,
                     "closing idle connections, so that clients look for the new leaders"

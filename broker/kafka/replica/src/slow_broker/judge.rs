@@ -143,7 +143,7 @@ impl Judge {
     }
 
     /// The disk comes first. A leader compares a follower with its other followers, so one that is
-    /// itself the slow end blames nobody.
+    /// itself the slow end blames nobody else.
     fn compare(&self, id: i32, reports: &BTreeMap<i32, Report>) -> Vec<Comparison> {
         let others = || reports.iter().filter(|(other, _)| **other != id);
         let disk = reports.get(&id).and_then(|own| own.get(&id)).map(|wait| {
@@ -157,8 +157,25 @@ impl Judge {
                 let usual = median(followers.map(|(_, wait)| wait), 1);
                 Some(Comparison { cause: SlowCause::Link, wait: *report.get(&id)?, usual })
             });
-        disk.into_iter().chain(links).collect()
+        disk.into_iter().chain(links).chain(as_leader(id, reports)).collect()
     }
+}
+
+/// Compares a leader's wait for its fastest follower with the waits among the other brokers.
+fn as_leader(id: i32, reports: &BTreeMap<i32, Report>) -> Option<Comparison> {
+    let followers = reports.get(&id)?.iter().filter(|(other, _)| **other != id).map(|it| it.1);
+    followers.clone().nth(1)?;
+    let recent = followers.clone().map(|wait| wait.recent).min()?;
+    let ended = followers.map(|wait| wait.ended).max()?.min(recent);
+    let others =
+        reports.iter().filter(|(leader, _)| **leader != id).flat_map(|(leader, report)| {
+            report.iter().filter(move |(other, _)| ![id, *leader].contains(other)).map(|it| it.1)
+        });
+    Some(Comparison {
+        cause: SlowCause::Link,
+        wait: Wait { ended, recent },
+        usual: median(others, 1),
+    })
 }
 
 impl Case {
@@ -239,6 +256,8 @@ mod tests {
     fn only_one_end_of_a_slow_link_goes() {
         let all = |_, leader, id| if (leader == 1) != (id == 1) { 3_000 } else { 5 };
         assert_eq!(changes(60, all), [(4, Some((1, Link)))]);
+        let outgoing = |_, leader, id| if leader == 3 && id != 3 { 3_000 } else { 5 };
+        assert_eq!(changes(60, outgoing), [(4, Some((3, Link)))]);
         let pair = |_, leader, id| if leader + id == 5 { 3_000 } else { 5 };
         assert_eq!(changes(60, pair), [(4, Some((2, Link)))]);
     }
@@ -247,7 +266,7 @@ mod tests {
     fn overload_distance_and_hiccups_set_nobody_aside() {
         let cases: [fn(u64, i32, i32) -> u64; 5] = [
             |_, _, id| if id == 3 { 9_000 } else { 1_000 },
-            |_, leader, id| if leader == 1 && id != 1 { 5_000 } else { 5 },
+            |_, leader, id| if leader == id { 5 } else { 5_000 },
             |_, leader, id| if id == 3 && leader != 3 { 900 } else { 1 },
             |_, _, id| if id == 3 { 250 } else { 1 },
             |second, _, id| if id == 3 && second % 6 == 0 { 5_000 } else { 1 },

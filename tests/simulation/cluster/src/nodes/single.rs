@@ -66,7 +66,7 @@ fn freeze(cluster: &mut Cluster) {
     });
     cluster.run_for(seconds(1));
     cluster.inject(pick(&[Fault::Pause(frozen), Fault::PowerCut(frozen)]), UNTIL_HEALED);
-    cluster.expect("clients are told", seconds(6), |_| is_closed.load(Ordering::Relaxed));
+    cluster.expect("clients are told", seconds(7), |_| is_closed.load(Ordering::Relaxed));
     cluster.await_topology("others lead by then", Duration::from_millis(50), |topology| {
         topology.partitions().all(|(_, it)| it.leader >= 0 && it.leader != id(frozen))
     });
@@ -80,7 +80,8 @@ fn cut_one_way(cluster: &mut Cluster) {
 
 fn narrow_link(cluster: &mut Cluster) {
     let slow = pick(&cluster.nodes());
-    cluster.inject(Fault::NarrowLink(slow, 50), UNTIL_HEALED);
+    let fault = pick(&[Fault::NarrowLink(slow, 50), Fault::NarrowUplink(slow, 50)]);
+    cluster.inject(fault, UNTIL_HEALED);
     cluster.run_for(seconds(15));
     cluster.expect_fast_writes(seconds(10));
     cluster.await_finding(slow % 3 + 1, "slow_", seconds(10));

@@ -87,7 +87,9 @@ impl HealthWatch {
                 | Fault::HungDisk(node)
                 | Fault::FullDisk(node)
                 | Fault::Pause(node) => ([node; 2], true),
-                Fault::NarrowLink(node, _) | Fault::Firewall(node) => ([node; 2], false),
+                Fault::NarrowLink(node, _)
+                | Fault::NarrowUplink(node, _)
+                | Fault::Firewall(node) => ([node; 2], false),
                 Fault::Cut(a, b) | Fault::BlockedPort(a, b) => ([a, b], false),
                 Fault::Delay(a, b, delay) if delay > DISTANCE_MAX => ([a, b], false),
                 _ => continue,

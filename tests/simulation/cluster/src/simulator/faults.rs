@@ -39,6 +39,8 @@ pub(crate) enum Fault {
     Delay(NodeId, NodeId, Duration),
     /// Each stream of replication and other bulk data to the node carries so many bytes a second.
     NarrowLink(NodeId, usize),
+    /// The same from the node.
+    NarrowUplink(NodeId, usize),
     /// One write in six takes two seconds.
     StallingDisk(NodeId),
     /// A write takes up to this long.
@@ -165,9 +167,10 @@ impl Faults {
     }
 
     /// The bytes a second of a narrow link.
-    pub(super) fn bandwidth(&self, to: NodeId) -> Option<usize> {
+    pub(super) fn bandwidth(&self, (from, to): (NodeId, NodeId)) -> Option<usize> {
         self.active.lock().iter().find_map(|(fault, _)| match *fault {
             Fault::NarrowLink(node, rate) if node == to => Some(rate),
+            Fault::NarrowUplink(node, rate) if node == from => Some(rate),
             _ => None,
         })
     }

@@ -235,7 +235,7 @@ impl Network {
             return self.send(now() + random::millis(50..400), Packet::Frames(pipe));
         }
         let is_bulk = pipe.connection.kind == Kind::Bulk && nodes.0 != nodes.1;
-        let rate = self.faults.bandwidth(nodes.1).filter(|_| is_bulk);
+        let rate = self.faults.bandwidth(nodes).filter(|_| is_bulk);
         pipe.frames.lock().carried_bytes += rate.unwrap_or(0) / NARROW_STEPS as usize;
         let next = || pipe.frames.lock().pop_due(rate.is_some());
         while let Some((_, frame)) = next() {
