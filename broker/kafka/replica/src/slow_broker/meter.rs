@@ -129,8 +129,11 @@ impl WaitMeter {
         Some(Wait { ended, recent: open.max(self.recent(now))? })
     }
 
+    /// A follower that has all records counts as fast for a while, because producers that wait for another
+    /// follower may send nothing more.
     fn recent(&self, now: Duration) -> Option<Duration> {
-        self.recent.filter(|(_, ended)| now <= *ended + RECENT).map(|(wait, _)| wait)
+        let (wait, ended) = self.recent.filter(|(_, ended)| now <= *ended + SAMPLE_AGE_MAX)?;
+        Some(if now <= ended + RECENT { wait } else { Duration::ZERO })
     }
 
     fn forget_old(&mut self, now: Duration) {
@@ -163,7 +166,8 @@ mod tests {
                 meter.report(3 * SECOND, |_, _| true),
                 Some(Wait { ended, recent: 2 * SECOND })
             );
-            assert_eq!(meter.report(9 * SECOND, |_, _| true), None);
+            assert_eq!(meter.report(9 * SECOND, |_, _| true), Some(Wait::default()));
+            assert_eq!(meter.report(64 * SECOND, |_, _| true), None);
         }
     }
 

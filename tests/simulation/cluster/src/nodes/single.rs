@@ -80,9 +80,11 @@ fn cut_one_way(cluster: &mut Cluster) {
 
 fn narrow_link(cluster: &mut Cluster) {
     let slow = pick(&cluster.nodes());
-    let fault = pick(&[Fault::NarrowLink(slow, 50), Fault::NarrowUplink(slow, 50)]);
+    // Behind a slow uplink, a leader cannot drain its partitions, and waits for the timeout of that.
+    let (fault, time) =
+        pick(&[(Fault::NarrowLink(slow, 50), 15), (Fault::NarrowUplink(slow, 50), 22)]);
     cluster.inject(fault, UNTIL_HEALED);
-    cluster.run_for(seconds(15));
+    cluster.run_for(seconds(time));
     cluster.expect_fast_writes(seconds(10));
     cluster.await_finding(slow % 3 + 1, "slow_", seconds(10));
 }

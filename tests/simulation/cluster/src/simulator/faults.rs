@@ -162,7 +162,8 @@ impl Faults {
 
     pub(crate) fn has_healthy_link(&self, a: NodeId, b: NodeId) -> bool {
         let connects = self.can_connect(a, b) && self.can_connect(b, a);
-        let is_narrow = a != b && self.bandwidth(a).or_else(|| self.bandwidth(b)).is_some();
+        let is_narrow =
+            a != b && self.bandwidth((a, b)).or_else(|| self.bandwidth((b, a))).is_some();
         connects && !is_narrow && !self.blocks_bulk(a, b) && self.delay(a, b) <= HEALTHY_DELAY_MAX
     }
 
