@@ -44,6 +44,7 @@ mod kafka_zookeeper;
 pub mod listeners;
 mod loader;
 mod machine;
+mod machine_defaults;
 mod name_pattern;
 pub mod own_settings;
 pub mod registry;

@@ -7,7 +7,7 @@ use strandline_auth::Secret;
 use super::address_range::AddressRange;
 use super::destinations::DESTINATIONS;
 use super::listeners::{ADDRESS, ORIGINS, split_host_port};
-use super::machine::Machine;
+use super::machine_defaults::{memory, replication_connections, threads, writer_threads};
 use super::setting::{Fallback, Unit, settings};
 use super::storage_classes::{CLASS_AGES, CLASS_PRICES};
 use super::validator::Validator;
@@ -27,23 +27,6 @@ const ADDRESS_RANGES: Validator = Validator::Rule("ADDRESS[/BITS],...", |value| 
     },
     _ => Ok(()),
 });
-
-fn memory(machine: &Machine) -> Value {
-    Value::Int(i64::try_from(machine.default_memory()).unwrap_or(i64::MAX))
-}
-
-fn threads(machine: &Machine) -> Value {
-    Value::Int(i64::try_from(machine.cpus).unwrap_or(1))
-}
-
-fn replication_connections(machine: &Machine) -> Value {
-    let connections = (machine.cpus as u64 / 2).min(machine.memory_bytes >> 30);
-    Value::Int(connections.clamp(1, 16).cast_signed())
-}
-
-fn writer_threads(machine: &Machine) -> Value {
-    Value::Int((machine.memory_bytes >> 30).clamp(1, 2).cast_signed())
-}
 
 const TIER_URL_RULE: Validator = Validator::Rule(
     "a directory, file:///DIR, s3://BUCKET/PREFIX?endpoint=URL&region=R, gs://BUCKET/PREFIX, \

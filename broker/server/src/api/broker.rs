@@ -42,7 +42,7 @@ use super::RequestContext;
 use super::fetch::FetchSessions;
 use super::init_producer_id::ProducerIds;
 use super::produce::Refusals;
-use crate::server::reconnect::Reconnects;
+use super::reconnect::Reconnects;
 
 /// What a [`Broker`] is made of.
 #[derive(Debug)]

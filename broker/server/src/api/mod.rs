@@ -89,6 +89,7 @@ pub mod offset_for_leader_epoch;
 mod partition_budget;
 pub mod produce;
 mod quota_entity;
+pub(crate) mod reconnect;
 pub mod renew_delegation_token;
 pub mod request;
 pub mod sasl_authenticate;

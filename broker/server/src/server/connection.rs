@@ -14,7 +14,7 @@
 //!
 //! **Cancellation.** All state lives in [`Connection`]; the futures in its `select!` may be dropped at any
 //! point. Handlers are dropped only when the broker's gate is closed or the tenant is suspended, and
-//! fetches on a revocation or a [reconnect](super::reconnect).
+//! fetches on a revocation or a [reconnect](crate::api::reconnect).
 
 mod authentication;
 
@@ -42,9 +42,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::frame::{Frame, FrameError, FrameReader};
-use super::reconnect::{Reconnect, close_gently};
 use super::send_buffer::SendBuffer;
 use crate::api::dispatch::{self, PendingReply, Reply, StartedRequest};
+use crate::api::reconnect::{Reconnect, close_gently};
 use crate::api::request::{Incoming, RequestError};
 use crate::api::{Broker, RequestContext};
 

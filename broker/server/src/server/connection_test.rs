@@ -149,6 +149,8 @@ async fn answered_behind_pending(
         ids.push(id);
     }
     metadata.shutdown().await;
+    // Its threads would abort the process if they found the directory deleted.
+    broker.journal.close().unwrap();
     ids
 }
 

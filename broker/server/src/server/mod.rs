@@ -11,7 +11,6 @@ pub mod frame;
 mod handshake;
 mod lifecycle;
 mod read_ahead;
-pub(crate) mod reconnect;
 mod send_buffer;
 mod unauthenticated;
 

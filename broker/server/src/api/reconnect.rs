@@ -61,11 +61,11 @@ impl Reconnects {
         }
     }
 
-    pub(super) fn begin_round(&self) {
+    pub(crate) fn begin_round(&self) {
         std::mem::take(&mut *self.0.lock()).begun.cancel();
     }
 
-    pub(super) fn join(&self) -> Reconnect {
+    pub(crate) fn join(&self) -> Reconnect {
         let round = Arc::clone(&self.0.lock());
         Reconnect { begun: round.begun.child_token(), round, turn: None, is_exempt: false }
     }
@@ -73,19 +73,19 @@ impl Reconnects {
 
 /// The place of one connection in the next round.
 #[derive(Debug)]
-pub(super) struct Reconnect {
+pub(crate) struct Reconnect {
     round: Arc<Round>,
     /// Each poll of a token takes its lock. With children, connections share no lock.
     begun: CancellationToken,
     turn: Option<Instant>,
     /// It has a share session, whose records would be released, or writes with `acks=0`, which
     /// nobody would repeat.
-    pub(super) is_exempt: bool,
+    pub(crate) is_exempt: bool,
 }
 
 impl Reconnect {
     /// Waits until the connection is to end. Cancel safe.
-    pub(super) async fn due(&mut self) {
+    pub(crate) async fn due(&mut self) {
         if self.is_exempt {
             return std::future::pending().await;
         }
@@ -99,7 +99,7 @@ impl Reconnect {
 ///
 /// Closing a socket with unread requests would reset it. The client could then lose the response to
 /// a write that has succeeded, and repeat that write.
-pub(super) async fn close_gently(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
+pub(crate) async fn close_gently(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
     let closed = async {
         stream.shutdown().await?;
         tokio::io::copy(stream, &mut tokio::io::sink()).await
