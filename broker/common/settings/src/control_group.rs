@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 #[derive(Debug)]
 struct Version {
     mount: &'static str,
-    limit: &'static str,
+    /// The files with limits, of which the lowest counts.
+    limits: &'static [&'static str],
     usage: &'static str,
     /// The counters of `memory.stat` that add up to the page cache.
     page_cache: [&'static str; 2],
@@ -15,17 +16,22 @@ struct Version {
 
 const V1: Version = Version {
     mount: "sys/fs/cgroup/memory",
-    limit: "memory.limit_in_bytes",
+    limits: &["memory.limit_in_bytes"],
     usage: "memory.usage_in_bytes",
     page_cache: ["total_active_file", "total_inactive_file"],
 };
 
 const V2: Version = Version {
     mount: "sys/fs/cgroup",
-    limit: "memory.max",
+    // Above `memory.high`, the kernel slows a process down until it no longer responds in time.
+    limits: &["memory.max", "memory.high"],
     usage: "memory.current",
     page_cache: ["active_file", "inactive_file"],
 };
+
+/// The counter of `memory.stat` with the lowest limit of a group and its parents, in version 1. A
+/// container, such as one in a task of ECS, cannot see the directories of its parents.
+const INHERITED_LIMIT: &str = "hierarchical_memory_limit";
 
 /// Version 1 writes a number near 2^63 for a group without a limit.
 const UNLIMITED: u64 = 1 << 62;
@@ -56,7 +62,9 @@ impl ControlGroup {
             };
             let path = Path::new(fields.next().unwrap_or_default().trim_start_matches('/'));
             for dir in path.ancestors().map(|path| root.join(version.mount).join(path)) {
-                let limit = number(&dir.join(version.limit)).filter(|limit| *limit < UNLIMITED);
+                let own = version.limits.iter().filter_map(|name| number(&dir.join(name)));
+                let limit = own.chain(sum_of_counters(&dir, &[INHERITED_LIMIT])).min();
+                let limit = limit.filter(|limit| *limit < UNLIMITED);
                 groups.extend(limit.map(|limit_bytes| Self { dir, version, limit_bytes }));
             }
         }
@@ -66,13 +74,7 @@ impl ControlGroup {
     /// Bytes that the group's processes can still get. The kernel takes the page cache back for them.
     pub fn available_bytes(&self) -> Option<u64> {
         let usage = number(&self.dir.join(self.version.usage))?;
-        let counters = fs::read_to_string(self.dir.join("memory.stat")).ok()?;
-        let page_cache: u64 = counters
-            .lines()
-            .filter_map(|line| line.split_once(' '))
-            .filter(|(name, _)| self.version.page_cache.contains(name))
-            .filter_map(|(_, bytes)| bytes.parse::<u64>().ok())
-            .sum();
+        let page_cache = sum_of_counters(&self.dir, &self.version.page_cache)?;
         Some(self.limit_bytes.saturating_sub(usage.saturating_sub(page_cache)))
     }
 
@@ -80,6 +82,17 @@ impl ControlGroup {
     pub fn is_almost_full(&self) -> bool {
         self.available_bytes().is_some_and(|bytes| bytes < (self.limit_bytes / 10).min(256 << 20))
     }
+}
+
+/// `None` if the group in `dir` has none of these counters.
+fn sum_of_counters(dir: &Path, names: &[&str]) -> Option<u64> {
+    let counters = fs::read_to_string(dir.join("memory.stat")).ok()?;
+    counters
+        .lines()
+        .filter_map(|line| line.split_once(' '))
+        .filter(|(name, _)| names.contains(name))
+        .filter_map(|(_, bytes)| bytes.parse().ok())
+        .reduce(u64::saturating_add)
 }
 
 fn number(path: &Path) -> Option<u64> {
@@ -125,5 +138,19 @@ mod tests {
         assert_eq!(groups(&files), [(1000, Some(150))]);
         files[1].1 = "9223372036854771712\n";
         assert_eq!(groups(&files), []);
+        files[3].1 = "total_inactive_file 50\nhierarchical_memory_limit 2000\n";
+        assert_eq!(groups(&files), [(2000, Some(1150))], "the limit of a hidden parent");
+    }
+
+    #[test]
+    fn the_lower_of_the_two_limits_of_version_2_counts() {
+        for (max, high) in [("max", "1000"), ("2000", "1000"), ("1000", "2000")] {
+            let found = groups(&[
+                ("proc/self/cgroup", "0::/service\n"),
+                ("sys/fs/cgroup/service/memory.max", max),
+                ("sys/fs/cgroup/service/memory.high", high),
+            ]);
+            assert_eq!(found, [(1000, None)]);
+        }
     }
 }
