@@ -10,7 +10,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use futures::future::{Either, TryFutureExt as _, select, select_ok};
+use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -19,6 +21,9 @@ use crate::link::{Lane, NodeId};
 
 /// How long a name is tried alone. Nodes may connect from another network than they advertise.
 const NAME_HEAD_START: Duration = Duration::from_millis(150);
+
+/// How long an address of a name is tried before the next one joins in, as RFC 8305 recommends.
+const ADDRESS_HEAD_START: Duration = Duration::from_millis(250);
 
 /// Addresses of the other nodes.
 #[derive(Debug, Default)]
@@ -174,7 +179,7 @@ where
     F: Future<Output = Result<T, LinkError>>,
 {
     let attempt = |address| Box::pin(connect(address).map_ok(move |done| (address, done)));
-    let by_name = async { attempt(resolve(advertised, lane).await?).await };
+    let by_name = connect_by_name(advertised, lane, connect);
     let other = hints.to_another_node.filter(|ip| Some(*ip) != hints.to_this_node);
     let hinted = hints.to_this_node.into_iter().chain(other);
     let hinted: Vec<_> = hinted
@@ -205,11 +210,50 @@ fn on_lane(mut address: SocketAddr, lane: Lane) -> SocketAddr {
     address
 }
 
-pub(crate) async fn resolve(address: &str, lane: Lane) -> Result<SocketAddr, LinkError> {
-    let failed = |reason: &str| LinkError::Lost(format!("cannot resolve `{address}`: {reason}"));
-    let found = tokio::net::lookup_host(address).await;
-    let mut found = found.map_err(|error| failed(&error.to_string()))?;
-    Ok(on_lane(found.next().ok_or_else(|| failed("no address"))?, lane))
+/// Calls `connect` for the addresses of `HOST:PORT`, and returns the first success.
+pub(crate) async fn connect_by_name<T, F>(
+    name: &str,
+    lane: Lane,
+    connect: &impl Fn(SocketAddr) -> F,
+) -> Result<(SocketAddr, T), LinkError>
+where
+    F: Future<Output = Result<T, LinkError>>,
+{
+    let failed = |reason: &str| LinkError::Lost(format!("cannot resolve `{name}`: {reason}"));
+    let found = tokio::net::lookup_host(name).await.map_err(|error| failed(&error.to_string()))?;
+    let addresses = found.map(|address| on_lane(address, lane)).collect();
+    connect_in_turn(addresses, connect).await.unwrap_or_else(|| Err(failed("no address")))
+}
+
+/// Starts each attempt when an earlier one fails or has had its head start, because an address
+/// without a listener may stay silent for seconds. `None` without addresses.
+async fn connect_in_turn<T, F>(
+    addresses: Vec<SocketAddr>,
+    connect: &impl Fn(SocketAddr) -> F,
+) -> Option<Result<(SocketAddr, T), LinkError>>
+where
+    F: Future<Output = Result<T, LinkError>>,
+{
+    let mut waiting = addresses.into_iter();
+    let mut attempts = FuturesUnordered::new();
+    let mut error = None;
+    loop {
+        let attempt = |address| connect(address).map_ok(move |done| (address, done));
+        attempts.extend(waiting.next().map(attempt));
+        tokio::select! {
+            biased;
+            ended = attempts.next() => match ended {
+                Some(Ok(connected)) => return Some(Ok(connected)),
+                // A refusal by a node says more than an address that has none.
+                Some(Err(next)) if matches!(error, None | Some(LinkError::Lost(_) | LinkError::TimedOut)) => {
+                    error = Some(next);
+                }
+                Some(Err(_)) => {}
+                None => return error.map(Err),
+            },
+            () = tokio::time::sleep(ADDRESS_HEAD_START), if waiting.len() > 0 => {}
+        }
+    }
 }
 
 #[cfg(test)]
@@ -249,6 +293,20 @@ mod tests {
         addresses.connected_from(2, at(3).ip());
         addresses.confirm(2, at(3));
         assert_eq!(addresses.certain(2), Some(at(3)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn every_address_of_a_name_is_tried() {
+        let connect = async |address: SocketAddr| match address {
+            silent if silent == at(1) => std::future::pending().await,
+            listening if listening == at(3) => Ok(()),
+            refused => Err(LinkError::lost(refused)),
+        };
+        let began = tokio::time::Instant::now();
+        let connected = connect_in_turn(vec![at(1), at(2), at(3)], &connect).await;
+        assert_eq!(connected.unwrap().unwrap().0, at(3));
+        assert_eq!(began.elapsed(), ADDRESS_HEAD_START);
+        assert!(connect_in_turn(vec![at(2), at(4)], &connect).await.unwrap().is_err());
     }
 
     #[tokio::test(start_paused = true)]

@@ -19,7 +19,7 @@ use tokio::runtime::Handle;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 
-use crate::addresses::{Addresses, resolve};
+use crate::addresses::{Addresses, connect_by_name};
 use crate::certificates::{Certificates, Loaded, Name, cluster_name};
 use crate::error::LinkError;
 use crate::frame::{self, Receiver, Sender, Stream};
@@ -258,8 +258,8 @@ impl Endpoint {
 
     /// Connects to an address and keeps its node's address.
     pub(crate) async fn find(&self, address: &str) -> Result<NodeId, LinkError> {
-        let resolved = resolve(address, self.lane).await?;
-        let (connection, peer) = self.connect(&self.endpoint, resolved, None).await?;
+        let connect = |resolved| self.connect(&self.endpoint, resolved, None);
+        let (resolved, (connection, peer)) = connect_by_name(address, self.lane, &connect).await?;
         self.shared.addresses.found(peer.node, address);
         self.shared.addresses.confirm(peer.node, resolved);
         let outgoing = self.outgoing.to(peer.node, 0);
