@@ -154,7 +154,7 @@ fn a_torn_end_that_was_never_acknowledged_is_cut_off() {
     let damaged = dir.path().join("damaged");
     let (_, last) = check::chunk_files(&killed).unwrap().pop().unwrap();
     let whole = fs::read(&last).unwrap();
-    // The record of one more entry, whole and in every torn form, zeros and garbage.
+    // The flush of one more entry in every torn form, zeros and garbage.
     let next = dir.path().join("next");
     copy(&killed, &next);
     runtime().block_on(async {
@@ -174,5 +174,82 @@ fn a_torn_end_that_was_never_acknowledged_is_cut_off() {
         let what = format!("torn after {} bytes", end.len());
         assert_eq!(open(&damaged, &state, &what), None, "{what}");
         assert_eq!(open(&damaged, &state, &what), None, "{what}, again");
+    }
+}
+
+/// A log of three flushes with many entries each, after a power cut that has left the acknowledged
+/// end before all of them.
+struct CatchUp {
+    dir: tempfile::TempDir,
+    chunk: PathBuf,
+    bytes: Vec<u8>,
+    /// Where the first flush begins, and where each one ends.
+    bounds: Vec<usize>,
+}
+
+impl CatchUp {
+    const ENTRIES_PER_FLUSH: u64 = 40;
+
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let live = dir.path().join("live");
+        let (chunk, bounds) = runtime().block_on(async {
+            let (mut log, _) = LogProbe::open(&live).await.unwrap();
+            log.vote(1).await.unwrap();
+            copy(&live, &dir.path().join("before"));
+            let (_, chunk) = check::chunk_files(&live).unwrap().pop().unwrap();
+            let length = || fs::read(&chunk).unwrap().len();
+            let mut bounds = vec![length()];
+            for first in (0..3).map(|flush| flush * Self::ENTRIES_PER_FLUSH) {
+                let bodies = (first..first + Self::ENTRIES_PER_FLUSH).map(body).collect();
+                log.append_together(1, first, bodies).await.unwrap();
+                bounds.push(length());
+            }
+            (chunk, bounds)
+        });
+        Self { dir, bytes: fs::read(&chunk).unwrap(), chunk, bounds }
+    }
+
+    /// The entries that a start finds after `damage`, or `None` if it is refused.
+    fn open(&self, damage: impl FnOnce(&mut [u8])) -> Option<Vec<Bytes>> {
+        let damaged = self.dir.path().join("damaged");
+        copy(&self.dir.path().join("before"), &damaged);
+        let mut bytes = self.bytes.clone();
+        damage(&mut bytes);
+        fs::write(damaged.join(self.chunk.file_name().unwrap()), bytes).unwrap();
+        runtime().block_on(LogProbe::open(&damaged)).ok().map(|(_, state)| state.entries)
+    }
+}
+
+#[test]
+fn any_sectors_of_an_interrupted_catch_up_may_be_missing() {
+    let log = CatchUp::new();
+    let (start, end) = (log.bounds[2], log.bounds[3]);
+    let sectors: Vec<_> = (start / 512..end.div_ceil(512))
+        .map(|sector| start.max(sector * 512)..end.min((sector + 1) * 512))
+        .collect();
+    assert!(sectors.len() > 4);
+    for missing in 1..1_u32 << sectors.len() {
+        let entries = log.open(|bytes| {
+            for (_, sector) in sectors.iter().enumerate().filter(|(n, _)| missing >> n & 1 == 1) {
+                bytes[sector.clone()].fill(0);
+            }
+        });
+        let entries = entries.unwrap_or_else(|| panic!("refused without sectors {missing:#b}"));
+        assert!(entries.len() as u64 >= 2 * CatchUp::ENTRIES_PER_FLUSH);
+        assert!((0..).zip(entries).all(|(index, entry)| entry == body(index)));
+    }
+}
+
+#[test]
+fn damage_is_recognized_although_the_acknowledged_end_is_old() {
+    let log = CatchUp::new();
+    for sector in (log.bounds[0].next_multiple_of(512)..log.bounds[2] - 512).step_by(512) {
+        let entries = log.open(|bytes| bytes[sector..sector + 512].fill(0));
+        assert_eq!(entries, None, "zeros at {sector}, in a flush that a later one follows");
+    }
+    // Only the very last record is too much like a torn one.
+    for at in (log.bounds[0]..log.bounds[3] - 100).step_by(7) {
+        assert_eq!(log.open(|bytes| bytes[at] ^= 0x40), None, "a flipped bit at {at}");
     }
 }

@@ -143,7 +143,7 @@ impl LogStore {
     }
 }
 
-/// Bytes of one AppendEntries: it has to arrive and to be durable within a heartbeat.
+/// Bytes of one AppendEntries: heartbeats wait behind it.
 const APPEND_BYTES_MAX: usize = 1 << 20;
 
 impl RaftLogReader<TypeConfig> for LogStore {

@@ -71,11 +71,21 @@ impl LogProbe {
 
     /// Appends an entry and returns when it is durable.
     pub async fn append(&mut self, term: u64, index: u64, body: Bytes) -> io::Result<()> {
-        let entry = Entry {
+        self.append_together(term, index, vec![body]).await
+    }
+
+    /// Appends entries from index `first` on with one flush, as a follower that catches up does.
+    pub async fn append_together(
+        &mut self,
+        term: u64,
+        first: u64,
+        bodies: Vec<Bytes>,
+    ) -> io::Result<()> {
+        let entries = (first..).zip(bodies).map(|(index, body)| Entry {
             log_id: LogId::new(CommittedLeaderId::new(term, NODE_ID), index),
             payload: EntryPayload::Normal(EntryBytes(body)),
-        };
-        self.store.blocking_append([entry]).await.map_err(io::Error::other)
+        });
+        self.store.blocking_append(entries).await.map_err(io::Error::other)
     }
 
     /// Votes in `term` and returns when the vote is durable.

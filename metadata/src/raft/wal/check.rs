@@ -8,14 +8,16 @@
 //! 1. The last chunk is fsynced first: whatever a killed process left in the page cache is durable
 //!    before anything is decided from it.
 //! 2. Its records are decoded up to the first that does not verify. Where the log ends before the
-//!    [`AcknowledgedEnd`](super::acknowledged_end::AcknowledgedEnd), or a whole record follows the bad one, the log is
-//!    **damaged** and the start is refused.
+//!    [`AcknowledgedEnd`](super::acknowledged_end::AcknowledgedEnd), or what follows the bad
+//!    record cannot be the rest of an interrupted flush, the log is **damaged** and the start is
+//!    refused.
 //! 3. Otherwise the end was torn, its bytes were never acknowledged, and they are cut off.
 //!
 //! Earlier chunks are verified by raft-log itself, which refuses any record that does not decode.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use raft_log::chunked_wal::Config;
@@ -30,6 +32,12 @@ const TYPE_APPEND: u8 = 1;
 
 /// The highest record type. Padding has many of these in one flush, so they prove no later flush.
 const TYPE_CHECKPOINT: u8 = 5;
+
+/// The smallest unit that a disk writes as a whole.
+const SECTOR_BYTES: usize = 512;
+
+/// A record begins with its type as a u32, so with this many zeros.
+const LEADING_ZEROS: usize = 3;
 
 /// Result of the check.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -59,7 +67,7 @@ pub(crate) fn check(dir: &Path, acknowledged_end: &AcknowledgedEnd) -> io::Resul
         if end < acknowledged {
             return Err(missing(&path, end, acknowledged));
         }
-        if let Some(behind) = whole_record_behind(&bytes, valid) {
+        if let Some(behind) = proof_of_damage(&bytes, valid) {
             return Err(damaged(&path, valid, behind));
         }
         report.torn_bytes += (bytes.len() - valid) as u64;
@@ -143,20 +151,40 @@ fn valid_prefix(bytes: &[u8]) -> usize {
     valid
 }
 
-/// Position of a whole record after the one at `bad` that proves a flush after it.
+/// Position of a whole record after the one at `bad` that an interrupted flush cannot explain.
 ///
-/// One flush is in flight at a time and ends with an entry, so a single entry that reaches the end
-/// of the file may belong to the same flush as the bad record: pages of one flush reach the disk
-/// in any order.
-fn whole_record_behind(bytes: &[u8], bad: usize) -> Option<usize> {
-    let position = (bad + 1..bytes.len().saturating_sub(8)).find(|position| {
-        let rest = &bytes[*position..];
-        // A record begins with its type as u32. Zeros are no record: their CRC is wrong.
-        rest[..3] == [0, 0, 0] && rest[3] < TYPE_CHECKPOINT && is_record(rest).is_some()
-    })?;
-    let rest = &bytes[position..];
-    let same_flush = rest[3] == TYPE_APPEND && is_record(rest) == Some(rest.len());
-    (!same_flush).then_some(position)
+/// The sectors of one flush reach the disk in any order, and those that have not read as zeros. So
+/// entries may follow a missing sector. Every flush begins with a record that is not an entry (see
+/// [`FileWal`](super::files::FileWal)), and only after the flush before it has completed, so such
+/// a record proves that the bad one was durable.
+fn proof_of_damage(bytes: &[u8], bad: usize) -> Option<usize> {
+    let mut end = bad;
+    while let Some((start, length)) = next_record(bytes, end) {
+        let is_in_flush = matches!(bytes[start + LEADING_ZEROS], TYPE_APPEND | TYPE_CHECKPOINT);
+        if !is_in_flush || (start > end && !has_unwritten_sector(bytes, end..start)) {
+            return Some(start);
+        }
+        end = start + length;
+    }
+    None
+}
+
+/// Position and length of the first whole record at or after `from`.
+fn next_record(bytes: &[u8], from: usize) -> Option<(usize, usize)> {
+    (from..bytes.len()).find_map(|start| match bytes[start..] {
+        // Zeros are no record: their CRC is wrong.
+        [0, 0, 0, ..=TYPE_CHECKPOINT, ..] => Some((start, is_record(&bytes[start..])?)),
+        _ => None,
+    })
+}
+
+/// Whether the part of some sector that lies in `gap` has only zeros, up to the sector's end.
+fn has_unwritten_sector(bytes: &[u8], gap: Range<usize>) -> bool {
+    // The leading zeros of the records on both sides look the same whether they were written or not.
+    let first_end = (gap.start + LEADING_ZEROS + 1).next_multiple_of(SECTOR_BYTES);
+    (first_end..=gap.end + LEADING_ZEROS)
+        .step_by(SECTOR_BYTES)
+        .any(|end| bytes[gap.start.max(end - SECTOR_BYTES)..end].iter().all(|byte| *byte == 0))
 }
 
 /// Length of the record that `bytes` begins with.

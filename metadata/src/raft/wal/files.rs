@@ -17,12 +17,16 @@ use super::{Change, Entries, Wal, WalState};
 /// Entries kept in memory beside those of the open chunk.
 const CACHE_BYTES: usize = 4 << 20;
 
+/// No flush begins with an entry: the vote is repeated in front of it if need be. This is how
+/// [`check`] tells the entries of one interrupted flush from those of later flushes.
 #[derive(Debug)]
 pub(crate) struct FileWal {
     log: RaftLog<WalTypes>,
     acknowledged_end: Arc<AcknowledgedEnd>,
     /// The position after the last change of this process.
     end: u64,
+    /// Nothing but padding was written since the last flush.
+    is_flushed: bool,
 }
 
 impl FileWal {
@@ -52,7 +56,8 @@ impl FileWal {
         config.log_cache_capacity = Some(CACHE_BYTES);
         let log = RaftLog::open(Arc::new(config))?;
         verify_contiguous(&log)?;
-        Ok((Self { log, acknowledged_end: Arc::new(acknowledged_end), end: 0 }, report))
+        let acknowledged_end = Arc::new(acknowledged_end);
+        Ok((Self { log, acknowledged_end, end: 0, is_flushed: true }, report))
     }
 }
 
@@ -96,6 +101,13 @@ impl Wal for FileWal {
 
     fn write(&mut self, change: Change) -> io::Result<()> {
         let log = &mut self.log;
+        if self.is_flushed
+            && matches!(change, Change::Append(..))
+            && let Some(vote) = log.log_state().vote().copied()
+        {
+            log.save_vote(vote)?;
+        }
+        self.is_flushed &= matches!(change, Change::Padding(_));
         let segment = match change {
             Change::Vote(vote) => log.save_vote(vote)?,
             Change::Append(log_id, payload) => log.append([(log_id, payload)])?,
@@ -117,6 +129,7 @@ impl Wal for FileWal {
     }
 
     fn flush(&mut self, waiter: Waiter) -> io::Result<()> {
+        self.is_flushed = true;
         let acknowledged_end = Arc::clone(&self.acknowledged_end);
         self.log.flush(true, Some(FlushCallback { end: self.end, acknowledged_end, waiter }))
     }
