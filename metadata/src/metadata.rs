@@ -339,7 +339,7 @@ impl Metadata {
 
     /// Waits for a late heartbeat, before a request that [`may_coordinate`](Self::may_coordinate) would refuse.
     pub async fn wait_for_heartbeat(&self) {
-        self.quorum().wait(QuorumState::patience).await;
+        self.quorum().wait(QuorumState::time_to_wait).await;
     }
 
     /// Waits until it is decided whether brokers are gone that have just broken off, before somebody is sent to them.

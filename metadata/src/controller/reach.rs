@@ -56,10 +56,10 @@ impl Reach {
         if has_lease && !self.is_established {
             (self.lost_since, self.is_established) = (None, true);
         }
-        let patience = if self.is_established { self.session / 2 } else { 2 * self.session };
+        let timeout = if self.is_established { self.session / 2 } else { 2 * self.session };
         let is_lost = !self.has_majority(voters, now);
         self.lost_since = is_lost.then(|| self.lost_since.unwrap_or(now));
-        self.lost_since.is_some_and(|since| now >= since + patience)
+        self.lost_since.is_some_and(|since| now >= since + timeout)
     }
 }
 

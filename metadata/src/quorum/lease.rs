@@ -75,7 +75,7 @@ impl QuorumState {
         self.lease.ready_term = term;
         if self.is_ready_leader() {
             // Until its first commit, a concurrent election can depose it. The quick campaigns must
-            // then go on, because it may be the only node that can win.
+            // then continue, because it may be the only node that can win.
             self.elections.forget_leader_end();
         }
     }
@@ -149,7 +149,7 @@ impl QuorumState {
     }
 
     /// How long requests still wait for a late heartbeat. They give up before others take over.
-    pub(crate) fn patience(&self, now: Duration) -> Duration {
+    pub(crate) fn time_to_wait(&self, now: Duration) -> Duration {
         let end = self.last_contact(now) + self.timeouts.session / 2;
         if self.is_recent(now) { Duration::ZERO } else { end.saturating_sub(now) }
     }
