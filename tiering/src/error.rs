@@ -304,14 +304,6 @@ pub enum TierError {
         /// Highest version read.
         supported: i32,
     },
-    /// The local chunk cache could not be opened.
-    #[error("failed to open the chunk cache in `{dir}`: {reason}")]
-    Cache {
-        /// Its directory.
-        dir: String,
-        /// Why.
-        reason: String,
-    },
     /// The tier is shutting down.
     #[error("the tier is closed")]
     Closed,
@@ -342,7 +334,6 @@ impl TierError {
             | Self::CommitUnknown { .. }
             | Self::Metadata(_)
             | Self::Closed
-            | Self::Cache { .. }
             | Self::Source { .. }
             | Self::PrefixInUse { .. } => ErrorKind::Retriable,
             Self::Corrupt { .. }
@@ -460,10 +451,6 @@ impl TierError {
                     "{self}: it was written by a newer release. Run that release or a later one"
                 )
             }
-            Self::Cache { dir, reason } => format!(
-                "the chunk cache in {dir} cannot be used ({reason}). It holds only copies: remove \
-                 the directory, or disable the cache with tier.cache.size=0"
-            ),
             other => root_cause(other),
         }
     }

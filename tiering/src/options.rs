@@ -1,11 +1,11 @@
 //! Everything about the tier that can be set. The broker fills it from its registry; nothing here
 //! reads files.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use strandline_protocol::Uuid;
 
+use crate::cache::CacheFiles;
 use crate::store::Bucket;
 
 /// Bytes of a chunk: what is cached and fetched as one unit. A multiple of [`BLOCK_BYTES`].
@@ -34,18 +34,16 @@ pub enum Verify {
 }
 
 /// Size and place of the chunk cache.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct ChunkCacheOptions {
     /// Memory for chunks, in bytes.
     pub memory_bytes: usize,
-    /// Directory for chunks on the local device; `None` keeps chunks in memory only.
-    pub dir: Option<PathBuf>,
-    /// Space in that directory, in bytes.
-    pub disk_bytes: usize,
+    /// `None` keeps chunks in memory only.
+    pub files: Option<CacheFiles>,
 }
 
 /// Options of a [`crate::Tier`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct TierOptions {
     /// The cluster that owns the prefix.
     pub cluster_id: Uuid,
@@ -163,11 +161,7 @@ impl TierOptions {
             upload_bytes: 128 * MIB,
             verify: Verify::Full,
             compresses: true,
-            chunk_cache: ChunkCacheOptions {
-                memory_bytes: 64 * MIB,
-                dir: None,
-                disk_bytes: 1024 * MIB,
-            },
+            chunk_cache: ChunkCacheOptions { memory_bytes: 64 * MIB, files: None },
             footer_cache_bytes: 16 * MIB,
             page_cache_bytes: 16 * MIB,
             read_ahead_bytes: 64 * MIB,

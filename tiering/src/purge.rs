@@ -165,6 +165,9 @@ impl<'a> Purge<'a> {
             found += self.delete_versions(prefix).boxed().await?;
         }
         found += self.delete_old_tails(topics).boxed().await?;
+        if let Some(dir) = self.dir.as_ref().filter(|_| found == 0) {
+            sync_deletions(dir).await?;
+        }
         match (damaged, self.soft_deleted.take()) {
             (None, Some(key)) if found == 0 => Err(PurgeError::Blocked(format!(
                 "the bucket's soft delete still keeps `{key}`: the erasure completes when that \
@@ -356,6 +359,11 @@ fn has_any(ranges: &[TailRange], topics: &HashSet<Uuid>) -> bool {
 
 fn is_missing(error: &TierError) -> bool {
     error.store_class() == Some(StoreFaultClass::NotFound)
+}
+
+/// Makes the deletions in a store in a directory durable, which object_store does not.
+pub(crate) async fn sync_deletions(dir: &FilePath) -> Result<(), PurgeError> {
+    on_files(dir.to_owned(), strandline_log::sync_file_system).await
 }
 
 /// Works on a file or directory. One that does not exist gives the default.

@@ -302,6 +302,11 @@ impl Tier {
         self.failed_reads.lasting(self.clock.monotonic())
     }
 
+    /// Why the chunk cache uses only memory at the moment, although it has a directory.
+    pub fn cache_disk_failure(&self) -> Option<String> {
+        self.reader.chunks().cache().disk_failure()
+    }
+
     /// The failure that keeps the tier from working now.
     pub fn problem(&self) -> Option<Problem> {
         let behind = self.check_not_behind().err();

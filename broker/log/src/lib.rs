@@ -47,7 +47,7 @@ mod store;
 mod transaction_outcomes;
 
 pub use batch::PayloadError;
-pub use disk::platform::lower_thread_priority;
+pub use disk::platform::{lower_thread_priority, sync_file_system};
 pub use disk::{Disk, OsDisk};
 pub use error::{AppendError, LogError, ReadError};
 pub use journal::recovery::{Corruption, DamagedRange, RecoveryReport, TornEnd};

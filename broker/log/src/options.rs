@@ -119,6 +119,8 @@ pub struct JournalOptions {
     pub metadata_dir: PathBuf,
     /// While there is space, copy-forward copies at most this much per second more than is appended.
     pub copy_bytes_per_second: u64,
+    /// Files that stay open for reading. Others are opened for each read.
+    pub open_files_max: usize,
     /// Threads that read footers at start.
     pub recovery_threads: usize,
     /// Without threads, `Journal::step` and `Journal::maintain` do the work: one seed then
@@ -155,6 +157,7 @@ impl JournalOptions {
             writing: Arc::default(),
             metadata_reserve_bytes: 512 << 20,
             copy_bytes_per_second: 64 << 20,
+            open_files_max: 16,
             recovery_threads: 4,
             threads: true,
             fatal: FatalHook::default(),

@@ -71,6 +71,9 @@ impl Reserve {
     /// Finds what a former process set aside in `dir`, and gives some of it to the log if a start could
     /// not write otherwise.
     pub(super) fn open(dir: &Path, available: AvailableSpace) -> io::Result<Self> {
+        if is_btrfs(dir)? {
+            warn_of_unsupported("is btrfs, which needs free space to overwrite a file", dir);
+        }
         let path = dir.join("reserve");
         let bytes = match fs::metadata(&path) {
             Ok(metadata) => metadata.len(),
@@ -131,14 +134,7 @@ impl Reserve {
             }
             allocated?;
             if is_sparse(&file.metadata()?) {
-                static WARNING: Once = Once::new();
-                WARNING.call_once(|| {
-                    tracing::warn!(
-                        "the file system does not reserve space for {}, so the broker may not \
-                         recover from a full disk by itself: use ext4 or XFS",
-                        self.path.display()
-                    );
-                });
+                warn_of_unsupported("does not reserve space", &self.path);
             }
         } else {
             file.set_len(to)?;
@@ -164,6 +160,23 @@ impl Reserve {
     pub(super) fn is_written(&self) {
         self.state.lock().is_taken = false;
     }
+}
+
+fn warn_of_unsupported(reason: &str, path: &Path) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        tracing::warn!(
+            "the file system of {} is not supported: it {reason}, so the broker may not recover \
+             from a full disk by itself; use ext4 or XFS",
+            path.display()
+        );
+    });
+}
+
+fn is_btrfs(dir: &Path) -> io::Result<bool> {
+    /// `BTRFS_SUPER_MAGIC` of statfs(2).
+    const BTRFS: i128 = 0x9123_683e;
+    Ok(i128::from(rustix::fs::statfs(dir)?.f_type) == BTRFS)
 }
 
 /// Whether most of a file has no blocks. ZFS accepts `fallocate`, but only extends the file.

@@ -6,24 +6,24 @@
 //! so the buffer holds several chunks and a miss is never an error. Removal races with insertion,
 //! so keys are immutable and nothing is removed.
 
-use std::io::{Read, Write};
-use std::path::Path;
+use std::io::{self, Read, Write};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use foyer::{
-    BlockEngineConfig, Code, DeviceBuilder, Error, ErrorKind, FsDeviceBuilder, HybridCache,
-    HybridCacheBuilder, HybridCachePolicy, PsyncIoEngineConfig, RecoverMode, S3FifoConfig,
+    BlockEngineConfig, Code, DefaultHasher, DeviceBuilder, Error, ErrorKind, FsDeviceBuilder,
+    HybridCache, HybridCacheBuilder, HybridCacheBuilderPhaseStorage, HybridCachePolicy,
+    PsyncIoEngineConfig, RecoverMode, S3FifoConfig,
 };
 use strandline_protocol::Uuid;
+use strandline_supervisor::host::file_io;
 
-use super::{Chunk, ChunkCache, ChunkKey};
+use super::disk_thread::DiskThread;
+use super::{CacheFiles, Chunk, ChunkCache, ChunkKey};
 use crate::checksum::crc32c;
-use crate::error::TierError;
-use crate::options::{CHUNK_BYTES, ChunkCacheOptions};
+use crate::options::CHUNK_BYTES;
 
-/// Block of the device engine: eviction on the device happens by block.
-const BLOCK_BYTES: usize = 16 * CHUNK_BYTES;
 /// Bytes of the marker, length and checksum in front of a value on the device.
 const VALUE_HEADER_BYTES: usize = 12;
 /// Marks a value of ours: format 1.
@@ -78,83 +78,73 @@ impl Code for Chunk {
     }
 }
 
-/// Memory and, if a directory is given, the local device.
+/// Chunks in memory, and perhaps on the local disk.
 #[derive(Debug)]
-pub struct FoyerChunkCache {
+pub(super) struct FoyerChunkCache {
     cache: HybridCache<ChunkKey, Chunk>,
+    disk: Option<DiskThread>,
 }
 
 impl FoyerChunkCache {
-    /// Opens the cache; what an earlier process left in the directory is found again.
-    ///
-    /// # Errors
-    /// `Cache` if the directory cannot be used.
-    pub async fn open(options: &ChunkCacheOptions) -> Result<Self, TierError> {
-        let dir = options.dir.as_deref();
-        Self::build(options, dir).await.map_err(|error| TierError::Cache {
-            dir: dir.map_or_else(|| "memory".to_owned(), |dir| dir.display().to_string()),
-            reason: error.to_string(),
-        })
+    pub(super) async fn in_memory(memory_bytes: usize) -> Self {
+        let cache = builder(memory_bytes).build().await;
+        Self { cache: cache.expect("only a disk can fail"), disk: None }
     }
 
-    async fn build(options: &ChunkCacheOptions, dir: Option<&Path>) -> foyer::Result<Self> {
-        // One shard must hold several chunks, or every insertion evicts its neighbour.
-        let shards = (options.memory_bytes / (8 * CHUNK_BYTES)).clamp(1, 8);
-        let builder = HybridCacheBuilder::new()
-            .with_name("strandline-chunks")
-            .with_policy(HybridCachePolicy::WriteOnEviction)
-            .with_flush_on_close(true)
-            .memory(options.memory_bytes)
-            .with_shards(shards)
-            .with_eviction_config(S3FifoConfig::default())
-            .with_weighter(|_: &ChunkKey, chunk: &Chunk| chunk.data().len() + 64)
-            .storage();
-        let builder = match dir {
-            None => builder,
-            Some(dir) => {
-                let capacity = capacity(options.disk_bytes);
-                let device = FsDeviceBuilder::new(dir).with_capacity(capacity).build()?;
-                builder
-                    .with_io_engine_config(PsyncIoEngineConfig::new())
-                    .with_engine_config(
-                        BlockEngineConfig::new(device)
-                            .with_block_size(BLOCK_BYTES)
-                            .with_flushers(1)
-                            .with_buffer_pool_size(8 * CHUNK_BYTES)
-                            .with_submit_queue_size_threshold(16 * CHUNK_BYTES),
-                    )
-                    .with_recover_mode(RecoverMode::Quiet)
-            }
-        };
-        Ok(Self { cache: builder.build().await? })
+    /// Opens the cache with what an earlier process has left in the files. After a call of
+    /// `on_failure`, it finds only what is in memory.
+    pub(super) async fn on_disk(
+        memory_bytes: usize,
+        files: &CacheFiles,
+        on_failure: impl FnOnce(String) + Send + 'static,
+    ) -> io::Result<Self> {
+        let size = |bytes| usize::try_from(bytes).map_err(io::Error::other);
+        let (file_bytes, files) = (size(files.file_bytes())?, files.clone());
+        let device = file_io(move || {
+            let device = FsDeviceBuilder::new(&files.dir).with_capacity(size(files.allocate()?)?);
+            device.build().map_err(io::Error::other)
+        });
+        let device = device.await?;
+        let disk = DiskThread::start(Arc::clone(&device), on_failure)?;
+        let builder = builder(memory_bytes)
+            .with_spawner(disk.runtime.clone().into())
+            .with_io_engine_config(PsyncIoEngineConfig::new())
+            .with_engine_config(
+                BlockEngineConfig::new(device)
+                    .with_block_size(file_bytes)
+                    .with_flushers(1)
+                    .with_buffer_pool_size(8 * CHUNK_BYTES)
+                    .with_submit_queue_size_threshold(16 * CHUNK_BYTES),
+            )
+            .with_recover_mode(RecoverMode::Quiet);
+        let cache = disk.runtime.spawn(builder.build()).await?.map_err(io::Error::other)?;
+        Ok(Self { cache, disk: Some(disk) })
     }
 }
 
-fn capacity(disk_bytes: usize) -> usize {
-    disk_bytes.max(4 * BLOCK_BYTES)
-}
-
-/// Removes the files of a cache that had more space than `disk_bytes`, or all if that is 0. foyer
-/// would neither use nor remove them. Blocks.
-///
-/// # Errors
-/// If the directory cannot be read or removed.
-pub fn remove_if_larger(dir: &Path, disk_bytes: usize) -> std::io::Result<()> {
-    let files = match std::fs::read_dir(dir) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        files => files?.collect::<Result<Vec<_>, _>>()?,
-    };
-    if disk_bytes == 0 || files.len() > capacity(disk_bytes) / BLOCK_BYTES {
-        // The directory itself may be a mount point.
-        files.iter().try_for_each(|file| std::fs::remove_file(file.path()))?;
-    }
-    Ok(())
+fn builder(memory_bytes: usize) -> HybridCacheBuilderPhaseStorage<ChunkKey, Chunk, DefaultHasher> {
+    // One shard must hold several chunks, or every insertion evicts its neighbour.
+    let shards = (memory_bytes / (8 * CHUNK_BYTES)).clamp(1, 8);
+    HybridCacheBuilder::new()
+        .with_name("strandline-chunks")
+        .with_policy(HybridCachePolicy::WriteOnEviction)
+        .with_flush_on_close(true)
+        .memory(memory_bytes)
+        .with_shards(shards)
+        .with_eviction_config(S3FifoConfig::default())
+        .with_weighter(|_: &ChunkKey, chunk: &Chunk| chunk.data().len() + 64)
+        .storage()
 }
 
 #[async_trait]
 impl ChunkCache for FoyerChunkCache {
     async fn get(&self, key: &ChunkKey) -> Option<Chunk> {
-        match self.cache.get(key).await {
+        if let Some(entry) = self.cache.memory().get(key) {
+            return Some(entry.value().clone());
+        }
+        let disk = self.disk.as_ref().filter(|_| self.cache.contains(key))?;
+        let (cache, key) = (self.cache.clone(), *key);
+        match disk.runtime.spawn(async move { cache.get(&key).await }).await.ok()? {
             Ok(found) => found.map(|entry| entry.value().clone()),
             Err(error) => {
                 tracing::debug!(?key, %error, "a cached chunk cannot be used");
@@ -176,7 +166,8 @@ impl ChunkCache for FoyerChunkCache {
     }
 
     async fn close(&self) {
-        if let Err(error) = self.cache.close().await {
+        let (Some(disk), cache) = (&self.disk, self.cache.clone()) else { return };
+        if let Ok(Err(error)) = disk.runtime.spawn(async move { cache.close().await }).await {
             tracing::debug!(%error, "the chunk cache did not close cleanly");
         }
     }
@@ -214,12 +205,10 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn chunks_are_found_again_in_memory_and_after_a_restart() {
         let dir = tempfile::tempdir().unwrap();
-        let options = ChunkCacheOptions {
-            memory_bytes: 8 * CHUNK_BYTES,
-            dir: Some(dir.path().to_owned()),
-            disk_bytes: 128 * CHUNK_BYTES,
-        };
-        let cache = FoyerChunkCache::open(&options).await.unwrap();
+        let (dir, journal) = (dir.path().to_owned(), std::sync::Weak::new());
+        let files = CacheFiles { dir, bytes: 128 << 20, files_max: 8, journal };
+        let open = || FoyerChunkCache::on_disk(8 * CHUNK_BYTES, &files, drop);
+        let cache = open().await.unwrap();
         for n in 0..4 {
             cache.insert(key(n), chunk(n as u8, CHUNK_BYTES));
         }
@@ -227,7 +216,7 @@ mod tests {
         cache.close().await;
         drop(cache);
 
-        let again = FoyerChunkCache::open(&options).await.unwrap();
+        let again = open().await.unwrap();
         let mut found = 0;
         for n in 0..4 {
             if let Some(value) = again.get(&key(n)).await {

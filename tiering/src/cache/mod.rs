@@ -8,6 +8,9 @@
 //! Keys are (object id, chunk number). Objects are immutable and ids are never used twice, so
 //! nothing is invalidated. An erasure discards the whole cache.
 
+mod current;
+mod disk_thread;
+mod files;
 mod foyer_cache;
 
 use std::path::PathBuf;
@@ -17,7 +20,9 @@ use bytes::Bytes;
 use strandline_protocol::Uuid;
 use strandline_supervisor::host::spawn_blocking;
 
-pub use foyer_cache::{FoyerChunkCache, remove_if_larger};
+pub(crate) use current::CurrentCache;
+pub use files::CacheFiles;
+use foyer_cache::FoyerChunkCache;
 
 /// Names a chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -13,14 +13,14 @@ use parking_lot::Mutex;
 use strandline_cache::BoundedCache;
 use strandline_supervisor::host::spawn_blocking;
 use strandline_supervisor::spawn_owned;
-use tokio::sync::{OnceCell, Semaphore, oneshot};
+use tokio::sync::{Semaphore, oneshot};
 
 use super::slot::{Slot, Slots};
 use crate::budget::{Budget, Reservation};
-use crate::cache::{Chunk, ChunkCache, ChunkKey, FoyerChunkCache, remove_directory};
+use crate::cache::{Chunk, ChunkCache, ChunkKey, CurrentCache};
 use crate::error::TierError;
 use crate::object::ObjectHandle;
-use crate::options::{CHUNK_BYTES, ChunkCacheOptions};
+use crate::options::CHUNK_BYTES;
 use crate::store::{StoreJob, get_parts};
 
 /// What a GET counts at least. It stands for the buffers of its connection, and so limits the
@@ -50,9 +50,6 @@ pub(crate) struct ChunkReaderStats {
     pub(crate) fetched_bytes: AtomicU64,
 }
 
-/// Opens the cache at the first read.
-type CacheCell = OnceCell<Option<Arc<dyn ChunkCache>>>;
-
 /// Reads chunks. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct ChunkReader {
@@ -61,9 +58,7 @@ pub(crate) struct ChunkReader {
 
 struct Inner {
     store: Arc<dyn ObjectStore>,
-    options: ChunkCacheOptions,
-    /// Replaced when the cache is discarded.
-    cache: Mutex<Arc<CacheCell>>,
+    cache: CurrentCache,
     slots: Mutex<Slots>,
     /// Chunks that were read ahead once, and not cached. Most replays never come back, and would
     /// only displace what others use, and write to the journal's disk.
@@ -77,26 +72,18 @@ struct Inner {
     stats: ChunkReaderStats,
 }
 
-impl Inner {
-    /// The cache, if it was opened.
-    fn opened_cache(&self) -> Option<Arc<dyn ChunkCache>> {
-        self.cache.lock().get().cloned().flatten()
-    }
-}
-
 impl ChunkReader {
     /// `budget_bytes` bound GETs in flight and chunks read ahead.
     pub(crate) fn new(
         store: Arc<dyn ObjectStore>,
-        options: ChunkCacheOptions,
+        cache: CurrentCache,
         budget_bytes: usize,
     ) -> Self {
-        let cached_chunks = options.memory_bytes.saturating_add(options.disk_bytes) / CHUNK_BYTES;
+        let cached_chunks = cache.capacity_bytes() / CHUNK_BYTES;
         let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         let inner = Inner {
             store,
-            options,
-            cache: Mutex::default(),
+            cache,
             slots: Mutex::default(),
             passed: Mutex::new(BoundedCache::new(cached_chunks.min(PASSED_MAX))),
             decoders: Semaphore::new(cores),
@@ -107,11 +94,8 @@ impl ChunkReader {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Uses a given cache instead of opening one; for tests and for embedders with their own.
-    pub(crate) fn with_cache(self, cache: Arc<dyn ChunkCache>) -> Self {
-        // A second cache is refused by the cell; the first one stays.
-        let _ = self.inner.cache.lock().set(Some(cache));
-        self
+    pub(crate) fn cache(&self) -> &CurrentCache {
+        &self.inner.cache
     }
 
     /// Chunks of one object, in order. Missing neighbours are fetched together.
@@ -120,7 +104,7 @@ impl ChunkReader {
         object: &Arc<ObjectHandle>,
         range: Range<u32>,
     ) -> Result<Vec<Chunk>, TierError> {
-        let cache = self.cache().await;
+        let cache = self.inner.cache.open().await;
         // Holding what was found keeps it in the table.
         let mut found = Vec::with_capacity(range.len());
         for chunk in range.clone() {
@@ -157,7 +141,7 @@ impl ChunkReader {
         share: Option<&Budget>,
         held: &mut Vec<Arc<Slot>>,
     ) -> bool {
-        let cache = self.inner.opened_cache();
+        let cache = self.inner.cache.opened();
         let is_cached =
             |chunk| cache.as_ref().is_some_and(|it| it.contains(&key_of(object, chunk)));
         let reserve = |chunk| self.reserve_chunk(object, chunk, share);
@@ -200,7 +184,7 @@ impl ChunkReader {
         share: Option<&Budget>,
     ) -> bool {
         let key = key_of(object, 0);
-        let is_cached = self.inner.opened_cache().is_some_and(|cache| cache.contains(&key));
+        let is_cached = self.inner.cache.opened().is_some_and(|cache| cache.contains(&key));
         let mut slots = self.inner.slots.lock();
         if is_cached || slots.get(&key).is_some() {
             return true;
@@ -244,7 +228,7 @@ impl ChunkReader {
     /// Returns a function that takes the only chunk of an object into the present cache, and the
     /// number of bytes that were fetched for it.
     pub(crate) async fn keeper(&self) -> impl FnOnce(ChunkKey, Chunk, u64) + use<> {
-        let (inner, cache) = (Arc::clone(&self.inner), self.cache().await);
+        let (inner, cache) = (Arc::clone(&self.inner), self.inner.cache.open().await);
         let cache = cache.as_ref().map(Arc::downgrade);
         move |key, chunk, fetched| {
             inner.stats.fetched_bytes.fetch_add(fetched, Ordering::Relaxed);
@@ -261,7 +245,7 @@ impl ChunkReader {
 
     /// Bytes of chunks in the memory of the cache, if it was opened.
     pub(crate) fn cache_memory_bytes(&self) -> u64 {
-        self.inner.opened_cache().map_or(0, |cache| cache.memory_bytes())
+        self.inner.cache.opened().map_or(0, |cache| cache.memory_bytes())
     }
 
     /// Own counters.
@@ -276,40 +260,9 @@ impl ChunkReader {
 
     /// Closes the cache.
     pub(crate) async fn close(&self) {
-        if let Some(cache) = self.inner.opened_cache() {
+        if let Some(cache) = self.inner.cache.opened() {
             cache.close().await;
         }
-    }
-
-    /// Discards the cache and removes its directory, durably. Reads continue without a cache
-    /// meanwhile, and the next one opens a new cache. GETs in flight fill only the old one.
-    pub(crate) async fn discard_cache(&self) -> std::io::Result<()> {
-        let absent = Arc::new(CacheCell::new_with(Some(None)));
-        let old = std::mem::replace(&mut *self.inner.cache.lock(), absent);
-        // Waits for a read that is opening it, and keeps others from doing so.
-        if let Some(cache) = old.get_or_init(|| async { None }).await {
-            cache.close().await;
-        }
-        let removed = match self.inner.options.dir.clone() {
-            Some(dir) => remove_directory(dir).await,
-            None => Ok(()),
-        };
-        *self.inner.cache.lock() = Arc::default();
-        removed
-    }
-
-    async fn cache(&self) -> Option<Arc<dyn ChunkCache>> {
-        let open = || async {
-            match FoyerChunkCache::open(&self.inner.options).await {
-                Ok(cache) => Some(Arc::new(cache) as Arc<dyn ChunkCache>),
-                Err(error) => {
-                    tracing::warn!("{}; remote reads continue without the cache", error.explain());
-                    None
-                }
-            }
-        };
-        let cell = Arc::clone(&self.inner.cache.lock());
-        cell.get_or_init(open).await.clone()
     }
 
     async fn lookup(
@@ -351,7 +304,7 @@ impl ChunkReader {
         let get = Get {
             reader: Arc::clone(&self.inner),
             object: Arc::clone(object),
-            cache: self.inner.opened_cache().as_ref().map(Arc::downgrade),
+            cache: self.inner.cache.opened().as_ref().map(Arc::downgrade),
             job: StoreJob::current(),
             purpose,
         };

@@ -17,7 +17,7 @@ use super::manifest_reader::ManifestReader;
 use super::scan::{Scan, ScanStep, Wanted, Window, records};
 use super::streams::{Place, Streams};
 use crate::budget::Budget;
-use crate::cache::ChunkCache;
+use crate::cache::{ChunkCache, CurrentCache};
 use crate::error::{StoreFaultClass, TierError};
 use crate::format::SegmentEntry;
 use crate::manifest::Manifest;
@@ -58,12 +58,8 @@ impl RemoteReader {
         cache: Option<Arc<dyn ChunkCache>>,
     ) -> Self {
         let (keys, store) = (Keys::new(options.cluster_id), || Arc::clone(store));
-        let cache_options = options.chunk_cache.clone();
-        let chunks = ChunkReader::new(store(), cache_options, options.read_ahead_bytes);
-        let chunks = match cache {
-            Some(cache) => chunks.with_cache(cache),
-            None => chunks,
-        };
+        let cache = CurrentCache::new(options.chunk_cache.clone(), cache, Arc::clone(&clock));
+        let chunks = ChunkReader::new(store(), cache, options.read_ahead_bytes);
         let inner = Inner {
             manifests: Arc::new(ManifestReader::new(store(), keys, log, options.page_cache_bytes)),
             footers: FooterReader::new(store(), keys, chunks.clone(), options.footer_cache_bytes),
@@ -123,7 +119,7 @@ impl RemoteReader {
         earlier.closed().await;
         self.inner.footers.settle().await;
         self.inner.streams.lock().clear();
-        self.inner.chunks.discard_cache().await
+        self.inner.chunks.cache().discard().await
     }
 
     /// See [`crate::Tier::read`].

@@ -9,6 +9,8 @@ use object_store::client::{
 };
 use tokio::sync::OnceCell;
 
+use super::batch_errors::{is_batch, surface_failed_part};
+
 tokio::task_local! {
     static AVOIDS_POOL: ();
 }
@@ -40,18 +42,23 @@ struct Clients {
     unpooled_options: ClientOptions,
 }
 
-#[async_trait]
-impl HttpService for Clients {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+impl Clients {
+    async fn client(&self) -> Result<&HttpClient, HttpError> {
         if AVOIDS_POOL.try_with(|()| ()).is_err() {
-            return self.pooled.execute(request).await;
+            return Ok(&self.pooled);
         }
         let make = || async { ReqwestConnector::default().connect(&self.unpooled_options) };
         let client = self.unpooled.get_or_try_init(make).await;
-        client
-            .map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?
-            .execute(request)
-            .await
+        client.map_err(|error| HttpError::new(HttpErrorKind::Connect, error))
+    }
+}
+
+#[async_trait]
+impl HttpService for Clients {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_batch = is_batch(&request);
+        let response = self.client().await?.execute(request).await?;
+        if is_batch { surface_failed_part(response).await } else { Ok(response) }
     }
 }
 

@@ -12,7 +12,7 @@ use super::{Cloud, Locator, StoreLocation, StoreOptions, open_s3_bucket, open_ve
 use crate::backup::BackupStore;
 use crate::error::TierError;
 use crate::old_versions::OldVersions;
-use crate::purge::PurgeError;
+use crate::purge::{PurgeError, sync_deletions};
 
 /// Number of keys whose versions are removed concurrently.
 const CONCURRENT_KEYS: usize = 16;
@@ -49,6 +49,17 @@ impl CurrentBucket {
             *opened = (location, versions);
         }
         Ok(opened.1.clone())
+    }
+
+    /// Makes sure that a power failure brings back no deleted object. A bucket does that itself.
+    ///
+    /// # Errors
+    /// If the file system of a directory fails.
+    pub async fn sync_deletions(&self) -> Result<(), PurgeError> {
+        match self.location()? {
+            StoreLocation::Directory(dir) => sync_deletions(&dir).await,
+            _ => Ok(()),
+        }
     }
 
     /// The current version of an object, if the store tells.

@@ -12,6 +12,7 @@
 //! Transient failures are retried inside object_store's clients ([`StoreOptions::retry_max`]).
 //! Longer ones are retried by the driver, which first decides again what to do.
 
+mod batch_errors;
 mod bucket;
 mod bucket_location;
 mod check;

@@ -10,7 +10,7 @@ use object_store::{ObjectStore, ObjectStoreExt};
 use rand::RngExt;
 use strandline_tiering::{ChunkCacheOptions, ErrorKind, TierOptions};
 
-use crate::support::{Fixture, Shape, TestLog, options, read_from, rng, tp};
+use crate::support::{Fixture, Shape, TestLog, cache_files, options, read_from, rng, tp};
 
 async fn objects(store: &dyn ObjectStore) -> Vec<Path> {
     store.list(None).map(|meta| meta.unwrap().location).collect().await
@@ -116,8 +116,7 @@ async fn damaged_cache_files_are_misses() {
     let with_cache = TierOptions {
         chunk_cache: ChunkCacheOptions {
             memory_bytes: 4 << 20,
-            dir: Some(dir.path().to_owned()),
-            disk_bytes: 64 << 20,
+            files: Some(cache_files(dir.path().to_owned())),
         },
         ..options()
     };

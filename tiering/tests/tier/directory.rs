@@ -7,7 +7,9 @@ use strandline_tiering::{
     ChunkCacheOptions, StoreLocation, StoreOptions, TierError, TierOptions, open_store,
 };
 
-use crate::support::{Fixture, MemoryLog, Shape, TestLog, options, read_from, rng, tp};
+use crate::support::{
+    Fixture, MemoryLog, Shape, TestLog, cache_files, options, read_from, rng, tp,
+};
 
 fn location(path: &std::path::Path) -> StoreLocation {
     path.to_str().unwrap().parse().unwrap()
@@ -35,8 +37,7 @@ async fn history_survives_restarts_and_moves_with_its_directory() {
         seed: None,
         chunk_cache: ChunkCacheOptions {
             memory_bytes: 8 << 20,
-            dir: Some(dir.path().join(name)),
-            disk_bytes: 64 << 20,
+            files: Some(cache_files(dir.path().join(name))),
         },
         ..options()
     };

@@ -216,7 +216,7 @@ impl SegmentSource for TestSegment {
 
 pub(crate) fn options() -> TierOptions {
     TierOptions {
-        chunk_cache: ChunkCacheOptions { memory_bytes: 16 << 20, dir: None, disk_bytes: 0 },
+        chunk_cache: ChunkCacheOptions { memory_bytes: 16 << 20, files: None },
         seed: Some(1),
         retry_pause: Duration::from_millis(100),
         ..TierOptions::new(CLUSTER)
@@ -341,4 +341,10 @@ pub(crate) fn led_partition(tp: TopicPartition) -> LedPartition {
         evicts_below: 0,
         replicas: Some(OtherReplicas::NONE),
     }
+}
+
+/// The smallest cache on a disk without a journal.
+pub(crate) fn cache_files(dir: std::path::PathBuf) -> strandline_tiering::cache::CacheFiles {
+    let journal = std::sync::Weak::new();
+    strandline_tiering::cache::CacheFiles { dir, bytes: 64 << 20, files_max: 4, journal }
 }

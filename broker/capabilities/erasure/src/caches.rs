@@ -3,7 +3,7 @@
 //!
 //! | cache | holds | emptied by |
 //! |---|---|---|
-//! | `tiering/src/cache/foyer_cache.rs` | chunks of objects | [`Caches::clear`] |
+//! | `tiering/src/cache/current.rs`, `tiering/src/cache/foyer_cache.rs` | chunks of objects | [`Caches::clear`] |
 //! | `broker/kafka/replica/src/read/originals_cache.rs` | unpacked batches | [`Caches::clear`] |
 //! | `broker/log/src/store/tail.rs` | the newest groups of the journal | the purge of the journal |
 //!
@@ -47,7 +47,7 @@ impl Caches {
         if let Some(tier) = tier {
             cleared = tier.clear_cache().await;
         }
-        if tier.as_ref().is_none_or(|tier| tier.options().chunk_cache.dir.is_none()) {
+        if tier.as_ref().is_none_or(|tier| tier.options().chunk_cache.files.is_none()) {
             cleared = cleared.and(remove_directory(data_dir.join("chunk-cache")).await);
         }
         // Last, because the reads that the tier has waited for add to it.

@@ -91,6 +91,17 @@ impl ReplicaHealth {
         about_partitions(finding, &self.metadata.topology(), &partitions)
     }
 
+    fn cache_without_disk(&self) -> Option<HealthFinding> {
+        let cause = self.tier.as_ref()?.cache_disk_failure()?;
+        let id = self.metadata.broker_id();
+        let finding = HealthKind::Job.finding(
+            format!("the read cache of broker {id} cannot use the disk"),
+            "Repeated reads of old records need more requests to the object store.",
+            "Check the disk and its free space. The cache tries again after ten minutes.",
+        );
+        Some(finding.about(format!("read cache {id}")).caused_by(cause).into_notice())
+    }
+
     fn missing_store(&self, all: &[Arc<Partition>]) -> Option<HealthFinding> {
         let lacking = all.iter().filter(|partition| lacks_store(&self.metadata, partition));
         let lacking: Vec<_> = lacking.map(|partition| partition.topic_partition()).collect();
@@ -138,6 +149,7 @@ impl HealthSource for ReplicaHealth {
             "Choose a history: see the finding `history`.",
         );
         let mut found = Vec::from_iter(self.failing_reads());
+        found.extend(self.cache_without_disk());
         found.extend(self.stopped(&all));
         found.extend(self.stalled_downloads(&all));
         found.extend(about(unserved.about(format!("log {id}")), Partition::has_refused_leadership));

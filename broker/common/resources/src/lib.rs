@@ -17,6 +17,7 @@
 mod blocking;
 mod computing_time;
 mod decompression;
+mod descriptors;
 mod gate;
 mod heap;
 mod log_rate_limit;
@@ -33,6 +34,7 @@ mod wake_relay;
 pub use blocking::{Blocking, INLINE_BYTES_MAX};
 pub use computing_time::computing_time;
 pub use decompression::Decompression;
+pub use descriptors::Descriptors;
 pub use gate::Gate;
 pub use heap::limit_free_memory;
 pub use log_rate_limit::LogRateLimit;

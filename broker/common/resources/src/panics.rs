@@ -17,7 +17,7 @@ const PANIC_LOG_TIMEOUT: Duration = Duration::from_secs(1);
 pub fn end_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         if panics::are_contained() {
-            tracing::error!("cannot decode data from a client: {panic}");
+            tracing::error!("continuing after a panic in code that reads outside data: {panic}");
             return;
         }
         end(panic);

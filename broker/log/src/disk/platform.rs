@@ -3,13 +3,13 @@
 use std::ops::Range;
 
 #[cfg(target_os = "linux")]
-pub use self::linux::lower_thread_priority;
-#[cfg(target_os = "linux")]
 pub(crate) use self::linux::*;
-#[cfg(not(target_os = "linux"))]
-pub use self::portable::lower_thread_priority;
+#[cfg(target_os = "linux")]
+pub use self::linux::{lower_thread_priority, sync_file_system};
 #[cfg(not(target_os = "linux"))]
 pub(crate) use self::portable::*;
+#[cfg(not(target_os = "linux"))]
+pub use self::portable::{lower_thread_priority, sync_file_system};
 
 /// A hint about the next reads of a file. Nothing depends on whether the kernel takes it.
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux takes hints"))]
@@ -71,6 +71,15 @@ mod linux {
         let _ = unsafe { rustix::mm::madvise(start, memory.len(), advice) };
     }
 
+    /// Makes all changes to the file system of `dir` durable.
+    ///
+    /// # Errors
+    ///
+    /// If the directory cannot be opened, or a write has failed.
+    pub fn sync_file_system(dir: &Path) -> io::Result<()> {
+        Ok(fs::syncfs(File::open(dir)?)?)
+    }
+
     /// Leaves the calling thread only the processor time that nobody else needs.
     pub fn lower_thread_priority() {
         let _ = rustix::process::nice(NICENESS);
@@ -116,6 +125,18 @@ mod portable {
     pub(crate) fn advise(_: &File, _: Advice) {}
 
     pub(crate) fn prefer_huge_pages(_: &mut [u8]) {}
+
+    /// Makes all changes to all file systems durable.
+    ///
+    /// # Errors
+    ///
+    /// If the directory cannot be opened, or a write has failed.
+    #[allow(unreachable_pub, reason = "on Linux, its twin is exported")]
+    pub fn sync_file_system(dir: &Path) -> io::Result<()> {
+        rustix::fs::sync();
+        // On macOS, only this empties the cache of the drive.
+        File::open(dir)?.sync_all()
+    }
 
     /// Outside Linux, `nice` would slow down the whole process.
     #[allow(unreachable_pub, reason = "on Linux, its twin is exported")]

@@ -292,6 +292,22 @@ impl Journal {
         store.disk.space(&store.options.dir)
     }
 
+    /// The bytes that others may take from the disk before the journal is short of space. Blocks.
+    #[must_use]
+    pub fn spare_bytes(&self) -> u64 {
+        self.core.store.spare_bytes()
+    }
+
+    /// Creates a file outside the journal from the [spare bytes](Self::spare_bytes), and allocates
+    /// its blocks. The journal removes unused files of its own for that if necessary. Blocks.
+    ///
+    /// # Errors
+    ///
+    /// `StorageFull` if fewer bytes are spare, or the error of the file system.
+    pub fn allocate_spare(&self, path: &std::path::Path, bytes: u64) -> std::io::Result<()> {
+        self.core.store.allocate_spare(path, bytes)
+    }
+
     /// Without threads: waits until something is queued for the writer.
     pub async fn queued(&self) {
         std::future::poll_fn(|context| self.core.queue.poll_wait(context)).await;

@@ -49,17 +49,37 @@ pub(crate) struct JournalFile {
     pub(crate) live_extents: AtomicUsize,
     pub(crate) live_bytes: AtomicI64,
     pins: AtomicUsize,
-    reader: OnceLock<Arc<dyn DiskFile>>,
+    reader: OnceLock<KeptReader>,
+    /// How many more files of the journal may keep a reader.
+    readers_left: Arc<AtomicUsize>,
+}
+
+/// A handle that stays open, and counts as one until it is dropped.
+#[derive(Debug)]
+struct KeptReader {
+    handle: Arc<dyn DiskFile>,
+    readers_left: Arc<AtomicUsize>,
+}
+
+impl Drop for KeptReader {
+    fn drop(&mut self) {
+        let _ = self.readers_left.fetch_add(1, Ordering::Relaxed);
+    }
 }
 
 impl JournalFile {
     /// A handle for reading through the page cache.
     pub(crate) fn reader(&self, disk: &dyn Disk) -> std::io::Result<Arc<dyn DiskFile>> {
-        if let Some(handle) = self.reader.get() {
-            return Ok(Arc::clone(handle));
+        if let Some(kept) = self.reader.get() {
+            return Ok(Arc::clone(&kept.handle));
         }
         let handle = disk.open_read(&self.path)?;
-        Ok(Arc::clone(self.reader.get_or_init(|| handle)))
+        let take_one = |left: usize| left.checked_sub(1);
+        if self.readers_left.try_update(Ordering::Relaxed, Ordering::Relaxed, take_one).is_ok() {
+            let readers_left = Arc::clone(&self.readers_left);
+            let _ = self.reader.set(KeptReader { handle: Arc::clone(&handle), readers_left });
+        }
+        Ok(handle)
     }
 
     /// Whether nothing in it counts any more, so that its slot can be used again.
@@ -153,6 +173,7 @@ impl Table {
 #[derive(Debug, Default)]
 pub(crate) struct Files {
     table: Mutex<Table>,
+    readers_left: Arc<AtomicUsize>,
     /// A file has lost its last live run.
     pub(crate) emptied: AtomicBool,
 }
@@ -173,6 +194,11 @@ pub(crate) struct FileSums {
 }
 
 impl Files {
+    /// At most `open_files_max` of the files stay open for reading.
+    pub(super) fn new(open_files_max: usize) -> Self {
+        Self { readers_left: Arc::new(open_files_max.into()), ..Self::default() }
+    }
+
     /// Continues the numbers that recovery found. Its `slots` may hold bytes of any earlier file.
     pub(crate) fn restore(
         &self,
@@ -256,6 +282,7 @@ impl Files {
             live_bytes: AtomicI64::new(0),
             pins: AtomicUsize::new(0),
             reader: OnceLock::new(),
+            readers_left: Arc::clone(&self.readers_left),
         });
         let _ = self.table.lock().files.insert(file.number, Arc::clone(&file));
         file
@@ -331,5 +358,27 @@ impl Files {
             sums.live_bytes += file.live_bytes();
         }
         sums
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::OsDisk;
+
+    #[test]
+    fn only_a_limited_number_of_files_stay_open() {
+        let (files, content) = (Files::new(1), tempfile::NamedTempFile::new().unwrap());
+        let stays_open = |number| {
+            let file = files.get(number).unwrap();
+            Arc::ptr_eq(&file.reader(&OsDisk).unwrap(), &file.reader(&OsDisk).unwrap())
+        };
+        for number in 0..2 {
+            let slot = FreeSlot { slot: 0, path: content.path().to_owned(), size: 0 };
+            let _ = files.insert(NewFile { number, slot, first_sequence: 0 });
+        }
+        assert!(stays_open(0) && !stays_open(1));
+        files.forget(0);
+        assert!(stays_open(1));
     }
 }

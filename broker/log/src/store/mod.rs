@@ -85,7 +85,7 @@ impl Store {
             journal_id,
             block,
             direct: AtomicBool::new(options.direct_io),
-            files: Files::default(),
+            files: Files::new(options.open_files_max),
             space: Space::new(file_size),
             tail: TailCache::new(options.tail_cache_bytes, file_size),
             footers: FooterCache::new(options.footer_cache_bytes),

@@ -180,13 +180,36 @@ impl Store {
             let fits = bytes <= self.space.file_size;
             return Ok(fits.then(|| self.take_unused()).flatten());
         }
+        if self.return_unused(bytes)? { self.make_slot(bytes, false) } else { Ok(None) }
+    }
+
+    /// Removes unused files until the file system has `bytes` beyond the reserve, if it can.
+    fn return_unused(&self, bytes: u64) -> Result<bool, LogError> {
         while self.space.account().beyond < bytes {
             let Some(slot) = self.take_unused() else {
-                return Ok(None);
+                return Ok(false);
             };
             self.remove(&slot)?;
         }
-        self.make_slot(bytes, false)
+        Ok(true)
+    }
+
+    /// See [`Journal::spare_bytes`](crate::Journal::spare_bytes).
+    pub(crate) fn spare_bytes(&self) -> u64 {
+        let _ = self.refresh_space();
+        if self.refusals.is_full() { 0 } else { self.space.account().spare() }
+    }
+
+    /// See [`Journal::allocate_spare`](crate::Journal::allocate_spare).
+    pub(crate) fn allocate_spare(&self, path: &Path, bytes: u64) -> std::io::Result<()> {
+        if self.spare_bytes() < bytes
+            || !self.return_unused(bytes).map_err(std::io::Error::other)?
+        {
+            return Err(std::io::ErrorKind::StorageFull.into());
+        }
+        let created = self.disk.create(path, bytes);
+        let _ = self.refresh_space();
+        created
     }
 
     /// Drops a copy that does not count.

@@ -18,6 +18,7 @@
 //! - The space **left** for clients also includes the rest of the open file, minus the bytes that
 //!   were accepted but not yet written. Those count twice, because a batch may waste as much space
 //!   at the end of a file as it occupies.
+//! - The read cache gets its files from what is **spare**, with all their blocks allocated.
 //! - A copy borrows a file until the files that it empties are free again.
 
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -148,6 +149,11 @@ impl Account {
     /// Whether housekeeping is to make room, whatever it costs.
     pub(crate) fn is_short(&self) -> bool {
         self.left() < self.reserve() + SHORT_FILES * self.file_size
+    }
+
+    /// The bytes that others may take from the disk without making space short.
+    pub(crate) fn spare(&self) -> u64 {
+        self.files().saturating_sub(self.reserve() + (SHORT_FILES + 1) * self.file_size)
     }
 
     /// Whether another file can be taken without making space short.

@@ -8,9 +8,10 @@ use std::time::Duration;
 use axum::extract::connect_info::Connected;
 use axum::serve::{IncomingStream, Listener};
 use parking_lot::Mutex;
-use rustix::process::{Resource, getrlimit};
 use socket2::SockRef;
+use strandline_resources::Descriptors;
 use strandline_security::{Principal, Proxies, Tenant, tls_refusal};
+use strandline_settings::Settings;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Interval;
@@ -21,9 +22,6 @@ use tokio_util::either::Either;
 use super::closable::Closable;
 use super::connections::{Connection, Connections, IDLE_TIMEOUT};
 use super::guard::Guard;
-
-/// Open connections, but at most a quarter of the files that the broker may open.
-const CONNECTIONS_MAX: u64 = 4096;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -71,9 +69,8 @@ pub(super) struct AdminListener {
 }
 
 impl AdminListener {
-    pub(super) fn new(socket: TcpListener, guard: Guard) -> Self {
-        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let connections = Connections::new(CONNECTIONS_MAX.min(files / 4) as usize);
+    pub(super) fn new(socket: TcpListener, guard: Guard, settings: &Settings) -> Self {
+        let connections = Connections::new(Descriptors::of(settings).http_connections);
         let idle_checks = tokio::time::interval(IDLE_TIMEOUT / 4);
         Self { socket, guard, connections, idle_checks, handshakes: JoinSet::new() }
     }

@@ -72,7 +72,7 @@ impl HttpPorts {
             }
             serve(
                 process,
-                AdminListener::new(socket, guard.clone()),
+                AdminListener::new(socket, guard.clone(), &process.settings),
                 registry_routes(process, &guard),
             );
         }
@@ -81,7 +81,7 @@ impl HttpPorts {
                 tracing::warn!("{warning}");
             }
             let routes = admin_routes(process, &guard);
-            serve(process, AdminListener::new(socket, guard), routes);
+            serve(process, AdminListener::new(socket, guard, &process.settings), routes);
         }
         Ok(ports)
     }

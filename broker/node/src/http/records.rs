@@ -21,7 +21,7 @@ use crate::stages::Process;
 pub(super) fn serve(process: &Arc<Process>, socket: TcpListener, guard: Guard) {
     let port = Arc::<Port>::default();
     process.metrics.add_source(Box::new(Arc::clone(&port)));
-    let mut listener = AdminListener::new(socket, guard.clone());
+    let mut listener = AdminListener::new(socket, guard.clone(), &process.settings);
     let supervisor = &process.supervisor;
     let stopping = supervisor.stopping(Phase::Clients);
     let process = Arc::clone(process);

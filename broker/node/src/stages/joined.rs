@@ -8,7 +8,7 @@ use strandline_log::{GroupHook, Journal, JournalOptions, RecoveryReport};
 use strandline_metadata::records::BrokerListener;
 use strandline_metadata::{ClusterOptions, Metadata, MetadataOptions, Registration, Reply};
 use strandline_protocol::codec::{StrBytes, Uuid};
-use strandline_resources::{PoolName, random_id};
+use strandline_resources::{Descriptors, PoolName, random_id};
 use strandline_security::{AclAuthorizer, AllowAll, Audit, Authorizer, Inspecting, Users};
 use strandline_settings::broker_settings::BROKER_RACK;
 use strandline_settings::own_settings::{
@@ -220,6 +220,7 @@ async fn open(
             + process.pool_bytes(PoolName::SmallRequests),
         producer_bytes_max: process.pool_bytes(PoolName::Producers),
         metadata_reserve_bytes: reserve,
+        open_files_max: Descriptors::of(settings).journal_files,
         ..JournalOptions::new(dir.join("journal"))
     };
     let environment = Arc::clone(&process.environment);

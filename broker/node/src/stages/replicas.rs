@@ -179,7 +179,7 @@ fn tier_surroundings(process: &Process, joined: &Joined) -> TierSurroundings {
         store: process.environment.store(),
         directory_id: process.directory.id,
         machine_id: process.directory.machine_id,
-        disk_bytes: joined.journal.disk_space().ok().map(|space| space.total),
+        journal: Arc::clone(&joined.journal),
         chunk_memory: process.pool_bytes(PoolName::ChunkCache),
         read_ahead: process.pool_bytes(PoolName::ReadAhead),
     }

@@ -14,8 +14,8 @@ use strandline_resources::PoolName;
 use strandline_security::TenantTurns;
 use strandline_settings::Key;
 use strandline_settings::own_settings::{
-    JOURNAL_DIRECT_IO, TIER_DRILL_INTERVAL, TIER_SCRUB_INTERVAL, TIER_TAIL_INTERVAL,
-    TIER_TRASH_RETENTION, TIER_URL,
+    JOURNAL_DIRECT_IO, METADATA_RESERVE, TIER_DRILL_INTERVAL, TIER_SCRUB_INTERVAL,
+    TIER_TAIL_INTERVAL, TIER_TRASH_RETENTION, TIER_URL,
 };
 use strandline_settings::own_settings::{TIER_MERGE_MIN_AGE, TIER_MERGE_RATE};
 use strandline_tiering::store::CurrentBucket;
@@ -73,7 +73,11 @@ impl StoreServices {
         collection.start(retention_interval(settings), supervisor);
 
         let (dir, direct_io) = (settings.data_dir(), settings.get(&JOURNAL_DIRECT_IO));
-        let journal = JournalOptions { direct_io, ..JournalOptions::new(dir.clone()) };
+        let journal = JournalOptions {
+            direct_io,
+            metadata_reserve_bytes: settings.get(&METADATA_RESERVE).unsigned_abs(),
+            ..JournalOptions::new(dir.clone())
+        };
         let journal = process.environment.journal_options(journal);
         let drills =
             Drills::new(points(), partitions(), dir.join("drill"), journal.clone(), clock());

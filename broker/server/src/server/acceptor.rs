@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use socket2::{Domain, Protocol, Socket, Type};
 use strandline_metrics::{MetricsSource, Sample};
 use strandline_protocol::panics;
-use strandline_resources::{LogRateLimit, yield_now};
+use strandline_resources::{Descriptors, LogRateLimit, yield_now};
 use strandline_security::{Principal, Proxies, REVOKED, ServerTls};
 use strandline_settings::broker_settings::{
     MAX_CONNECTIONS, MAX_CONNECTIONS_PER_IP, MAX_CONNECTIONS_PER_IP_OVERRIDES,
@@ -250,7 +250,8 @@ impl Acceptor {
         shutdown: CancellationToken,
     ) {
         let Some(socket) = self.socket else { return };
-        let (listener, descriptors) = (self.listener, descriptors_for_connections());
+        let listener = self.listener;
+        let descriptors = Descriptors::of(&broker.settings).kafka_connections;
         let admission =
             Arc::new(Admission { broker, listener, connections, tasks, shutdown, descriptors });
         let Admission { broker, listener, tasks, shutdown, .. } = &*admission;
@@ -506,13 +507,6 @@ fn is_about_descriptors(error: &io::Error) -> bool {
     use rustix::io::Errno;
     let code = error.raw_os_error().map(Errno::from_raw_os_error);
     matches!(code, Some(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM))
-}
-
-/// The number of connections that leaves enough file descriptors for everything else.
-fn descriptors_for_connections() -> usize {
-    let limits = rustix::process::getrlimit(rustix::process::Resource::Nofile);
-    let all = limits.current.unwrap_or(u64::MAX);
-    usize::try_from(all.saturating_sub(512).max(all / 2)).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

@@ -122,6 +122,14 @@ pub fn strace() -> Result<PathBuf> {
     debian::program("strace", "strace")
 }
 
+/// `mkfs.btrfs`, for a file system that brokers do not support.
+///
+/// # Errors
+/// When it can be neither found nor installed.
+pub fn mkfs_btrfs() -> Result<PathBuf> {
+    debian::program("mkfs.btrfs", "btrfs-progs")
+}
+
 /// `mkfs.ext4`, for images that lose power.
 ///
 /// # Errors

@@ -18,10 +18,15 @@ pub(crate) struct Image {
 impl Image {
     /// Makes an ext4 file system of `bytes` (sparse) and mounts it.
     pub(crate) fn create(dir: &Path, name: &str, bytes: u64) -> Result<Self> {
+        Self::create_with(&tools::mkfs_ext4()?, dir, name, bytes)
+    }
+
+    /// The same with the file system that the program `mkfs` makes.
+    pub(crate) fn create_with(mkfs: &Path, dir: &Path, name: &str, bytes: u64) -> Result<Self> {
         Need::Root.provide()?;
         let file = dir.join(format!("{name}.image"));
         std::fs::File::create(&file)?.set_len(bytes)?;
-        Cmd::new(tools::mkfs_ext4()?).args(["-q", "-F"]).arg(&file).output()?;
+        Cmd::new(mkfs).arg("-q").arg(&file).output()?;
         Self::mount(file)
     }
 

@@ -2,6 +2,8 @@
 //! fit a very small disk.
 
 mod full;
+mod machine;
+mod read_cache;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -32,7 +34,7 @@ use crate::suites::admin::Api;
 
 pub(crate) const SUITE: Suite = Suite {
     name: "disks",
-    about: "three brokers take twenty times their disks; a slow store; full disks free themselves",
+    about: "three brokers take twenty times their disks; a slow store; full and failing disks",
     needs: &[Need::Root, Need::Minio],
     budget_seconds: 720,
     run,
@@ -259,7 +261,8 @@ fn start(dir: &Path, disks: [u64; 3], url: impl Fn(&str) -> String) -> Result<Ve
 
 fn run(run: &mut Run) -> Result<()> {
     let selected = std::env::var("STRANDLINE_TEST_PARTS").unwrap_or_default();
-    for (name, check) in full::CHECKS.iter().filter(|(name, _)| name.contains(&selected)) {
+    let checks = [read_cache::CHECKS, machine::CHECKS, full::CHECKS].into_iter().flatten();
+    for (name, check) in checks.filter(|(name, _)| name.contains(&selected)) {
         let outcome = check(&run.dir().join(name.replace(' ', "-")));
         run.check(name, outcome);
     }

@@ -167,7 +167,7 @@ fn unreadable(broker: &Broker) -> Result<()> {
     ends_with(events, &["unreadable"])
 }
 
-/// With 1,024 open files, the port has 256 connections.
+/// With 2,048 open files, each of the two ports has 256 connections.
 fn crowded(dir: &Path) -> Result<()> {
     const STREAMS_MAX: usize = 192;
     let [kafka, admin, http] =
@@ -177,7 +177,7 @@ fn crowded(dir: &Path) -> Result<()> {
          --set journal.prealloc=16MiB --set metadata.reserve=16MiB --set memory=128MiB --data"
     );
     let command = Broker::command_of(Path::new("prlimit"))
-        .arg("--nofile=1024:1024")
+        .arg("--nofile=2048:2048")
         .arg(workspace::broker_program()?)
         .arg("server")
         .args(settings.split(' '));

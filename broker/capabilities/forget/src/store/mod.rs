@@ -166,7 +166,8 @@ impl<'a> StoreCleaner<'a> {
         let uploads = search.abort_uploads(unfinished_tails).boxed().await;
         let now_ms = self.metadata.deletion_time_ms().unwrap_or(0);
         let versions = search.delete_versions(&tables, now_ms).boxed().await;
-        for error in [refusal, uploads.err(), versions.err()].into_iter().flatten() {
+        let synced = bucket.sync_deletions().boxed().await;
+        for error in [refusal, uploads.err(), versions.err(), synced.err()].into_iter().flatten() {
             search.note_refusal(error)?;
         }
         Ok(search)

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::ObjectStore;
+use strandline_log::Journal;
 use strandline_metadata::Metadata;
 use strandline_protocol::Uuid;
 use strandline_protocol::clock::Clock;
-use strandline_resources::upload_memory;
+use strandline_resources::{Descriptors, upload_memory};
 use strandline_settings::own_settings::TIER_COMPRESSION;
 use strandline_settings::own_settings::{
     TIER_CACHE_SIZE, TIER_CREATE_BUCKET, TIER_ORPHAN_RETENTION, TIER_TRASH_RETENTION,
@@ -17,7 +18,7 @@ use strandline_settings::own_settings::{
 };
 use strandline_settings::{ConfigSource, Profile, Settings};
 use strandline_supervisor::host::spawn_blocking;
-use strandline_tiering::cache::remove_if_larger;
+use strandline_tiering::cache::CacheFiles;
 use strandline_tiering::store::{Locator as _, MovingStore, ReadOnlyStore};
 use strandline_tiering::{
     Bucket, ChunkCacheOptions, ManifestLog, StoreFaultClass, StoreLocation, StoreOptions, Tier,
@@ -70,8 +71,8 @@ pub struct TierSurroundings {
     pub directory_id: Uuid,
     /// See [`TierOptions::machine`].
     pub machine_id: Uuid,
-    /// The size of the data directory's file system, if it is known.
-    pub disk_bytes: Option<u64>,
+    /// Shares its disk with the chunk cache.
+    pub journal: Arc<Journal>,
     /// The bytes that the memory budget gives.
     pub chunk_memory: usize,
     pub read_ahead: usize,
@@ -92,7 +93,7 @@ pub async fn open(
     let Some(url) = settings.get(&TIER_URL) else {
         return Ok(None);
     };
-    let TierSurroundings { clock, store, disk_bytes, chunk_memory, .. } = surroundings;
+    let TierSurroundings { clock, store, journal, chunk_memory, .. } = surroundings;
     let locator = StoreLocator::new(metadata.clone(), url);
     let url = locator.locations().current;
     if url != locator.configured() {
@@ -123,7 +124,7 @@ pub async fn open(
         .then(|| Bucket::new(location, options, create));
 
     let options = TierOptions {
-        chunk_cache: chunk_cache(settings, chunk_memory, disk_bytes).await,
+        chunk_cache: chunk_cache(settings, chunk_memory, &journal).await,
         bucket,
         writer: surroundings.directory_id,
         start: metadata.incarnation(),
@@ -161,21 +162,26 @@ pub async fn open(
 async fn chunk_cache(
     settings: &Settings,
     memory_bytes: usize,
-    disk_bytes: Option<u64>,
+    journal: &Arc<Journal>,
 ) -> ChunkCacheOptions {
     let mut bytes = settings.get(&TIER_CACHE_SIZE).unsigned_abs();
     if settings.effective(&TIER_CACHE_SIZE).1 == ConfigSource::Default
-        && let Some(share) = disk_bytes.map(|bytes| bytes / 10)
+        && let Ok(share) = journal.disk_space().map(|space| space.total / 10)
     {
         bytes = if share < CACHE_BYTES_MIN { 0 } else { bytes.min(share) };
     }
-    let (dir, disk_bytes) =
-        (settings.data_dir().join("chunk-cache"), usize::try_from(bytes).unwrap_or(0));
-    let former = dir.clone();
-    if let Ok(Err(error)) = spawn_blocking(move || remove_if_larger(&former, disk_bytes)).await {
-        tracing::warn!(dir = %dir.display(), %error, "cannot free the space of the former chunk cache");
+    let files = CacheFiles {
+        dir: settings.data_dir().join("chunk-cache"),
+        bytes,
+        files_max: Descriptors::of(settings).cache_files as u64,
+        journal: Arc::downgrade(journal),
+    };
+    let former = files.clone();
+    if let Ok(Err(error)) = spawn_blocking(move || former.remove_unusable()).await {
+        let dir = files.dir.display();
+        tracing::warn!(%dir, %error, "cannot free the space of the former chunk cache");
     }
-    ChunkCacheOptions { memory_bytes, dir: (disk_bytes > 0).then_some(dir), disk_bytes }
+    ChunkCacheOptions { memory_bytes, files: (bytes > 0).then_some(files) }
 }
 
 fn upload_bytes(settings: &Settings) -> usize {

@@ -99,7 +99,7 @@ pub(crate) fn open_tier(
     seed: u64,
 ) -> Arc<Tier> {
     let options = TierOptions {
-        chunk_cache: ChunkCacheOptions { memory_bytes: 16 << 20, dir: None, disk_bytes: 0 },
+        chunk_cache: ChunkCacheOptions { memory_bytes: 16 << 20, files: None },
         compresses: seed.is_multiple_of(8),
         seed: Some(seed),
         ..TierOptions::new(CLUSTER)
