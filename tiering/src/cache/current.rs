@@ -14,6 +14,9 @@ use crate::options::ChunkCacheOptions;
 /// How long the cache uses only memory after it could not use the disk.
 const DISK_PAUSE: Duration = Duration::from_mins(10);
 
+/// How long reads wait for the files to be allocated and opened.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// One cache, from before it is opened until it is replaced.
 #[derive(Debug, Default)]
 struct Generation {
@@ -72,15 +75,20 @@ impl CurrentCache {
 
     async fn open_on_disk(&self, files: &CacheFiles) -> Option<FoyerChunkCache> {
         let (failure, own_files) = (Arc::clone(&self.failure), files.clone());
-        let on_failure = move |cause| failure.record(&own_files, cause);
-        let opened = FoyerChunkCache::on_disk(self.options.memory_bytes, files, on_failure.clone());
-        match opened.await {
-            Ok(cache) => Some(cache),
-            Err(error) => {
-                let _ = spawn_blocking(move || on_failure(error.to_string())).await;
-                None
+        let on_failure = move |cause| {
+            failure.record(cause);
+            if let Err(error) = own_files.remove() {
+                tracing::warn!(%error, "cannot remove the files of the read cache");
             }
+        };
+        let opened = FoyerChunkCache::on_disk(self.options.memory_bytes, files, on_failure.clone());
+        match tokio::time::timeout(OPEN_TIMEOUT, opened).await {
+            Ok(Ok(cache)) => return Some(cache),
+            Ok(Err(error)) => drop(spawn_blocking(move || on_failure(error.to_string())).await),
+            // Removing the files would hang too.
+            Err(_) => self.failure.record(format!("opening has taken more than {OPEN_TIMEOUT:?}")),
         }
+        None
     }
 
     /// The most bytes that it holds.
@@ -127,14 +135,9 @@ struct DiskFailure {
 }
 
 impl DiskFailure {
-    /// Also frees the space of the files. Blocks.
-    fn record(&self, files: &CacheFiles, cause: String) {
-        let dir = files.dir.display();
-        tracing::warn!(%dir, cause, "the read cache uses only memory for ten minutes");
+    fn record(&self, cause: String) {
+        tracing::warn!(cause, "the read cache uses only memory for ten minutes");
         *self.last.lock() = Some((self.clock.monotonic(), cause));
-        if let Err(error) = files.remove() {
-            tracing::warn!(%dir, %error, "cannot remove the files of the read cache");
-        }
     }
 }
 

@@ -11,6 +11,7 @@ use foyer::Device;
 use strandline_protocol::panics;
 use strandline_supervisor::host::spawn_thread;
 use tokio::runtime::{Builder, Handle};
+use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
@@ -22,38 +23,46 @@ use tracing_subscriber::layer::{Context, SubscriberExt as _};
 #[derive(Debug)]
 pub(super) struct DiskThread {
     pub(super) runtime: Handle,
+    failures: mpsc::Sender<String>,
     _stop: DropGuard,
 }
 
 impl DiskThread {
-    /// Starts a thread for the tasks that use `device`. It calls `on_failure` with foyer's first
-    /// error, once none of them is running anymore.
+    /// Starts a thread for the tasks that use `device`. At the first failure, it stops running them
+    /// and calls `on_failure` with the cause.
     pub(super) fn start(
         device: Arc<dyn Device>,
         on_failure: impl FnOnce(String) + Send + 'static,
     ) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_time().build()?;
         let stop = CancellationToken::new();
-        let thread = Self { runtime: runtime.handle().clone(), _stop: stop.clone().drop_guard() };
+        let (failures, mut causes) = mpsc::channel(1);
+        let errors = Errors(failures.clone());
+        let _stop = stop.clone().drop_guard();
+        let thread = Self { runtime: runtime.handle().clone(), failures, _stop };
         spawn_thread("chunk-cache", move || {
-            let (sender, mut errors) = tokio::sync::mpsc::channel(1);
-            let subscriber =
-                tracing_subscriber::registry().with(Errors(sender)).with(LevelFilter::ERROR);
-            let run = move || runtime.block_on(stop.run_until_cancelled(errors.recv())).flatten();
+            let subscriber = tracing_subscriber::registry().with(errors).with(LevelFilter::ERROR);
+            let run = || runtime.block_on(stop.run_until_cancelled(causes.recv())).flatten();
+            let cause = tracing::subscriber::with_default(subscriber, || panics::contain(run));
+            if let Some(cause) = cause.flatten() {
+                on_failure(cause);
+            }
             // Dropping the runtime waits for running reads and writes. They only know the number of
             // a descriptor, which would belong to another file if the device closed it earlier.
-            let error = tracing::subscriber::with_default(subscriber, || panics::contain(run));
+            panics::contain(|| drop(runtime));
             drop(device);
-            if let Some(error) = error.flatten() {
-                on_failure(error);
-            }
         })?;
         Ok(thread)
+    }
+
+    /// Reports a failure that foyer does not notice.
+    pub(super) fn fail(&self, cause: String) {
+        let _ = self.failures.try_send(cause);
     }
 }
 
 /// Sends the text of the errors that are logged. The panic hook logs one too.
-struct Errors(tokio::sync::mpsc::Sender<String>);
+struct Errors(mpsc::Sender<String>);
 
 impl<S: Subscriber> Layer<S> for Errors {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
@@ -64,7 +73,8 @@ impl<S: Subscriber> Layer<S> for Errors {
                 text = format!("{value:?}");
             }
         });
-        let words: Vec<_> = text.split_whitespace().collect();
+        // Operators see this text, and a backtrace tells them nothing.
+        let words: Vec<_> = text.split_whitespace().take_while(|it| *it != "Backtrace:").collect();
         let _ = self.0.try_send(words.join(" "));
     }
 }
@@ -84,7 +94,7 @@ mod tests {
         let waiting = thread.runtime.spawn(std::future::pending::<()>());
         thread.runtime.spawn(async {
             tracing::warn!("harmless");
-            tracing::error!(id = 1, e = %"Input/output\nerror", "flush data error");
+            tracing::error!(id = 1, e = %"Input/output\nerror\nBacktrace: none", "flush data error");
         });
         assert_eq!(failure.await.unwrap(), "Input/output error");
         assert!(waiting.await.unwrap_err().is_cancelled());

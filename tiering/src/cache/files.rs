@@ -95,8 +95,10 @@ impl CacheFiles {
             }
         }
         if count < self.wanted() {
-            let bytes = count * bytes;
-            tracing::warn!(bytes, "the disk has no space for a read cache of tier.cache.size");
+            tracing::warn!(
+                "the read cache gets only {} MiB, because the disk cannot spare tier.cache.size",
+                (count * bytes) >> 20
+            );
         }
         Ok(count * bytes)
     }

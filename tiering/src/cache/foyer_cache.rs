@@ -8,6 +8,7 @@
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -24,6 +25,8 @@ use super::{CacheFiles, Chunk, ChunkCache, ChunkKey};
 use crate::checksum::crc32c;
 use crate::options::CHUNK_BYTES;
 
+/// A disk that takes longer for a chunk hangs, and the store is faster.
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// Bytes of the marker, length and checksum in front of a value on the device.
 const VALUE_HEADER_BYTES: usize = 12;
 /// Marks a value of ours: format 1.
@@ -144,7 +147,12 @@ impl ChunkCache for FoyerChunkCache {
         }
         let disk = self.disk.as_ref().filter(|_| self.cache.contains(key))?;
         let (cache, key) = (self.cache.clone(), *key);
-        match disk.runtime.spawn(async move { cache.get(&key).await }).await.ok()? {
+        let read = disk.runtime.spawn(async move { cache.get(&key).await });
+        let Ok(read) = tokio::time::timeout(READ_TIMEOUT, read).await else {
+            disk.fail(format!("a read has taken more than {READ_TIMEOUT:?}"));
+            return None;
+        };
+        match read.ok()? {
             Ok(found) => found.map(|entry| entry.value().clone()),
             Err(error) => {
                 tracing::debug!(?key, %error, "a cached chunk cannot be used");

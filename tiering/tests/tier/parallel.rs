@@ -38,7 +38,7 @@ async fn gated(gate: &Arc<Gate>, options: TierOptions, plan: Arc<FaultPlan>) -> 
 
 #[test]
 fn concurrency_follows_the_memory() {
-    assert_eq!(options().with_upload_bytes(128 << 20), options());
+    assert_eq!(format!("{:?}", options().with_upload_bytes(128 << 20)), format!("{:?}", options()));
     let expected = [(64, 8, 3, 2), (512, 64, 12, 14), (2048, 64, 48, 62), (4096, 64, 64, 64)];
     for (mib, uploads, builders, parts) in expected {
         let derived = options().with_upload_bytes(mib << 20);

@@ -20,8 +20,11 @@ use crate::suites::healing::site::{FOREVER, TIMEOUT, TOPIC, wait_for_health};
 pub(super) const CHECKS: &[(&str, Check)] = &[
     ("read cache before a full disk", |dir| on_a_full_disk(dir, true)),
     ("read cache after a full disk", |dir| on_a_full_disk(dir, false)),
-    ("read cache with failing writes", |dir| with_errors(dir, "pwrite64")),
-    ("read cache with failing reads", |dir| with_errors(dir, "pread64")),
+    ("read cache with failing writes", |dir| {
+        with_fault(dir, "pwrite64", "error=EIO", "os error 5")
+    }),
+    ("read cache with failing reads", |dir| with_fault(dir, "pread64", "error=EIO", "os error 5")),
+    ("read cache with hanging reads", |dir| with_fault(dir, "pread64", "delay_exit=20s", "taken")),
 ];
 
 const VALUE_BYTES: usize = 1_000_000;
@@ -112,17 +115,17 @@ fn on_a_full_disk(dir: &Path, is_cache_first: bool) -> Result<()> {
     history.broker.stop()
 }
 
-/// Makes this system call fail with EIO for the files of the cache.
-fn with_errors(dir: &Path, call: &str) -> Result<()> {
+/// Injects a fault into this system call for the files of the cache. The notice has to name `cause`.
+fn with_fault(dir: &Path, call: &str, fault: &str, cause: &str) -> Result<()> {
     let mut history = History::start(dir)?;
     history.replay()?;
-    let mut arguments = vec![format!("--trace={call}"), format!("--inject={call}:error=EIO")];
+    let mut arguments = vec![format!("--trace={call}"), format!("--inject={call}:{fault}")];
     let paths = history.cache_files()?;
     ensure!(!paths.is_empty(), "the cache has no files");
     arguments.extend(paths.iter().map(|path| format!("--trace-path={}", path.display())));
     let mut tracer = trace(&mut history.broker, &arguments)?;
     (0..3).try_for_each(|_| history.replay())?;
-    history.wait_for_notice("Input/output error")?;
+    history.wait_for_notice(cause)?;
     tracer.stop(TIMEOUT)?;
     wait_until("the cache has freed its space", TIMEOUT, || Ok(history.cache_files()?.is_empty()))?;
     history.broker.stop()
