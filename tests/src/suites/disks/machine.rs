@@ -91,7 +91,8 @@ fn btrfs(dir: &Path) -> Result<()> {
 
 /// The file system is flushed after the last deletion, and before `forget` reports success.
 fn durable_deletions(dir: &Path) -> Result<()> {
-    let mut broker = BrokerOptions::new(dir).start()?;
+    // Restore points keep replaced values for this long.
+    let mut broker = BrokerOptions::new(dir).set("tier.trash.retention", "2s").start()?;
     let (mut wire, api) = (Wire::connect(broker.bootstrap())?, Api::new(broker.admin()));
     wire.create_topic(TOPIC, 1, &[FOREVER, ("cleanup.policy", "compact")])?;
     for value in ["secret", "replacement"] {
