@@ -749,11 +749,14 @@ impl<'a> Plan<'a> {
         let Some(min) = self.options.traffic_min.filter(|_| !self.load.is_traffic_lasting) else {
             return self.is_idle(partition) || Some(after) <= self.options.traffic_min;
         };
-        // A restart erases rates, so a partition or broker that looks idle may be busy. After a
-        // restore, one broker has far more traffic than all others, and must not wait.
-        let others = self.shares.iter().filter(|(id, _)| **id != from);
-        let busiest = others.map(|(_, share)| share.traffic).fold(after, u64::max);
-        busiest <= min.max(self.shares[&from].traffic / 2)
+        // A restart erases rates, and recent ones may fall into a pause, so a partition or broker
+        // that looks idle may be busy. After a restore, one broker has far more traffic and far more
+        // leaders than all others, and must not wait.
+        let others = || self.shares.iter().filter(|(id, _)| **id != from).map(|(_, share)| share);
+        let busiest = others().map(|share| share.traffic).fold(after, u64::max);
+        let own = &self.shares[&from];
+        let leads_most = others().all(|share| share.leaders <= own.leaders / 2);
+        busiest <= min || (leads_most && busiest <= own.traffic / 2)
     }
 
     fn balance_leaders(&mut self) {

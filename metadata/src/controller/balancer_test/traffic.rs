@@ -83,6 +83,9 @@ fn the_rates_that_a_restart_has_erased_move_no_leader() {
         let moves = world.follow(&Load { is_traffic_lasting: false, ..load });
         assert_eq!(moves, [], "broker {restarted}");
     }
+    // Broker 1 has restarted, and the producer of the hot partition is waiting.
+    let load = steady(&(5..9).map(rate).collect::<Vec<_>>());
+    assert_eq!(world.follow(&Load { is_traffic_lasting: false, ..load }), []);
 }
 
 #[test]
