@@ -23,8 +23,9 @@ const WORK_TIMEOUT: Duration = Duration::from_secs(300);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A merge takes 24 segments, and is tried after every fourth. Some may lie before a damaged one.
-const UNMERGED_MAX: usize = 32;
+/// A merge takes 24 segments, and is tried after every fourth. A segment whose read was damaged stays
+/// for a day, with up to three before it, and there may be several of those in a row.
+const UNMERGED_MAX: usize = 44;
 
 /// The process of a restore from a copy of the bucket.
 const BYSTANDER: u64 = 900;
