@@ -1,6 +1,6 @@
 //! Detects dead brokers by their heartbeats. No I/O, and time is passed in.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use strandline_protocol::codec::Uuid;
@@ -27,6 +27,9 @@ pub(crate) struct Liveness {
     session: Duration,
     grace: Duration,
     heard: BTreeMap<i32, HeartbeatState>,
+    /// The processes that are being fenced. The heartbeats of a successor must not end that, or each
+    /// would cause another entry, and a controller with a slow disk would never catch up.
+    fencing: BTreeSet<(i32, Uuid)>,
     /// The last exited process of each broker, also kept for the next leader.
     ended: BTreeMap<i32, Uuid>,
 }
@@ -37,21 +40,13 @@ struct HeartbeatState {
     at: Duration,
     /// When it was suspected last.
     suspected: Duration,
-    /// It is being fenced.
-    is_fencing: bool,
     /// Its disk finishes no write.
     is_disk_stalled: bool,
 }
 
 impl HeartbeatState {
     fn new(incarnation: Uuid, at: Duration) -> Self {
-        Self {
-            incarnation,
-            at,
-            suspected: Duration::ZERO,
-            is_fencing: false,
-            is_disk_stalled: false,
-        }
+        Self { incarnation, at, suspected: Duration::ZERO, is_disk_stalled: false }
     }
 }
 
@@ -59,18 +54,25 @@ impl Liveness {
     /// Heartbeats come every `interval`; a broker without one for `session` is dead. A new leader assumes `grace` of
     /// silence.
     pub(crate) fn new(interval: Duration, session: Duration, grace: Duration) -> Self {
-        Self { interval, session, grace, heard: BTreeMap::new(), ended: BTreeMap::new() }
+        Self {
+            interval,
+            session,
+            grace,
+            heard: BTreeMap::new(),
+            fencing: BTreeSet::new(),
+            ended: BTreeMap::new(),
+        }
     }
 
     /// Forgets everything: heartbeats that another leader received do not count here.
     pub(crate) fn reset(&mut self) {
         self.heard.clear();
+        self.fencing.clear();
     }
 
     /// Returns whether the heartbeat counts: not while the broker is being fenced.
     pub(crate) fn heartbeat(&mut self, broker_id: i32, incarnation: Uuid, now: Duration) -> bool {
-        let heard = self.heard.get(&broker_id);
-        if heard.is_some_and(|heard| heard.is_fencing && heard.incarnation == incarnation) {
+        if self.fencing.contains(&(broker_id, incarnation)) {
             return false;
         }
         self.heard.insert(broker_id, HeartbeatState::new(incarnation, now));
@@ -104,20 +106,17 @@ impl Liveness {
         now: Duration,
     ) -> bool {
         let has_ended = self.has_ended(broker_id, incarnation);
-        let silent = |heard: &&mut HeartbeatState| {
+        let silent = |heard: &HeartbeatState| {
             // Also after the report of a stalled disk, which a heartbeat may have overtaken (I13).
             heard.incarnation == incarnation && (has_ended || now >= heard.at + 2 * self.interval)
         };
-        let heard = self.heard.get_mut(&broker_id).filter(silent);
-        heard.is_some_and(|heard| !std::mem::replace(&mut heard.is_fencing, true))
+        self.heard.get(&broker_id).is_some_and(silent)
+            && self.fencing.insert((broker_id, incarnation))
     }
 
     /// The broker is fenced, or this node leads no more.
     pub(crate) fn end_fencing(&mut self, broker_id: i32, incarnation: Uuid) {
-        let heard = self.heard.get_mut(&broker_id);
-        if let Some(heard) = heard.filter(|heard| heard.incarnation == incarnation) {
-            heard.is_fencing = false;
-        }
+        self.fencing.remove(&(broker_id, incarnation));
     }
 
     /// Live brokers that do not answer, and when to check again. Silent ones are named again after
@@ -178,6 +177,19 @@ mod tests {
             (broker_id, Arc::new(registration))
         };
         Topology { brokers: brokers.iter().map(registration).collect(), ..Topology::default() }
+    }
+
+    #[test]
+    fn a_process_is_fenced_once_although_its_successor_sends_heartbeats() {
+        let ms = Duration::from_millis;
+        let mut liveness = Liveness::new(ms(200), ms(3_000), ms(200));
+        let (all, former) = (topology(&[(1, 1)]), Uuid([1; 16]));
+        liveness.report_ended(1, former);
+        for (now, begins) in [(ms(1_000), true), (ms(1_200), false)] {
+            assert!(liveness.heartbeat(1, Uuid([2; 16]), now));
+            assert_eq!(liveness.suspects(&all, now).0, [(1, former, Suspicion::Ended)]);
+            assert_eq!(liveness.begin_fencing(1, former, now), begins);
+        }
     }
 
     #[test]
