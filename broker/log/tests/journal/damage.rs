@@ -186,6 +186,28 @@ fn a_damaged_footer_of_an_older_file_is_said_and_costs_nothing() {
 }
 
 #[test]
+fn a_damaged_footer_does_not_move_the_log_start_past_evicted_records() {
+    let disk = SimDisk::new(7, 4 << 20);
+    let (journal, _) = open(&disk, sim_options());
+    let log = journal.create_log(tp(0), PartitionLogOptions::default()).unwrap();
+    for tag in 0..60 {
+        log.append(tagged(tag), 1, AppendOrigin::Client, None).unwrap();
+        assert!(journal.step());
+        log.drop_local_below((log.durable_end_offset() - 10).max(0), 1).unwrap();
+        while journal.step() || journal.maintain() {}
+        let copy = disk.fork();
+        for path in files(&copy) {
+            let mut bytes = copy.contents(&path).unwrap();
+            *bytes.last_mut().unwrap() ^= 1;
+            copy.replace(&path, bytes);
+        }
+        let (again, _) = open(&copy, sim_options());
+        assert_eq!(again.log(&tp(0)).unwrap().log_start_offset(), 0, "after batch {tag}");
+    }
+    assert!(log.local_log_start_offset() > 0);
+}
+
+#[test]
 fn a_file_cut_at_any_byte_keeps_what_is_before_the_cut() {
     let (disk, wanted) = small_journal();
     for path in files(&disk) {

@@ -184,7 +184,10 @@ fn bounds(
         None => {
             let first = pieces.iter().map(|p| p.interval.base_offset).min().unwrap_or(0);
             LogBounds {
-                log_start_offset: first,
+                // The state may have been in a damaged footer. Earlier records may be in the object
+                // store, which a leader trims to its log start, so a guess must not be too high.
+                // The metadata has the committed log start, and raises this one.
+                log_start_offset: 0,
                 local_log_start_offset: first,
                 log_end_offset: first,
                 epochs: Vec::new(),
