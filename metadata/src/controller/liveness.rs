@@ -266,8 +266,7 @@ mod tests {
         assert!(!liveness.begin_fencing(id, incarnation, ms(1_401)), "once is enough");
         assert!(!liveness.heartbeat(id, incarnation, ms(1_500)));
         assert!(liveness.heartbeat(id, Uuid([2; 16]), ms(1_500)), "another process");
-        assert!(liveness.heartbeat(id, incarnation, ms(1_500)));
-        assert!(liveness.begin_fencing(id, incarnation, ms(1_900)));
+        assert!(!liveness.heartbeat(id, incarnation, ms(1_500)), "it is still being fenced");
         liveness.end_fencing(id, incarnation);
         assert!(liveness.heartbeat(id, incarnation, ms(1_950)));
     }
