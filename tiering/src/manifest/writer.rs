@@ -18,7 +18,7 @@ use strandline_protocol::{TopicPartition, Uuid, situation};
 
 use super::page::PageIdentity;
 use super::{CleanerCheckpoint, LastLeaf, Manifest, Page, Swap, cut, plan_fold, plan_trim};
-use crate::error::{StoreFaultClass, TierError};
+use crate::error::TierError;
 use crate::format::{self, PageRef, SegmentEntry, TrashItem, TrashList};
 use crate::ids::Ids;
 use crate::manifest_log::{
@@ -27,6 +27,7 @@ use crate::manifest_log::{
 use crate::object::Keys;
 use crate::options::TierOptions;
 use crate::read::{ManifestReader, load_footer, load_page};
+use crate::repair::is_damage;
 use crate::store::classify::classify;
 use crate::store::get_all;
 use crate::store::owner::Ownership;
@@ -142,12 +143,7 @@ impl ManifestWriter {
         let pages_end = manifest.root.as_ref().map_or(0, |root| root.end_offset);
         let (leaves, lost) = match self.reader.leaves(manifest).await {
             // These pages are no longer needed, so their loss must not block the trim.
-            Err(error)
-                if error.store_class() == Some(StoreFaultClass::NotFound)
-                    && pages_end <= log_start_offset =>
-            {
-                (Vec::new(), true)
-            }
+            Err(error) if is_damage(&error) && pages_end <= log_start_offset => (Vec::new(), true),
             leaves => (leaves?, false),
         };
         let plan = plan_trim(&leaves, &manifest.tail, log_start_offset);
@@ -234,7 +230,7 @@ impl ManifestWriter {
     ) -> Result<(), TierError> {
         let leaves = match self.reader.leaves(manifest).await {
             // What it referred to is left to the sweep.
-            Err(error) if error.store_class() == Some(StoreFaultClass::NotFound) => Vec::new(),
+            Err(error) if is_damage(&error) => Vec::new(),
             leaves => leaves?,
         };
         let mut items: Vec<TrashItem> =

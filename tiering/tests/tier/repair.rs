@@ -110,6 +110,19 @@ async fn lost_pages_are_rebuilt_from_the_footers_of_their_objects() {
     assert!(replaced > 5, "{replaced}");
 }
 
+/// The repair leaves such pages alone, so a trim that needed them would stop all uploads.
+#[tokio::test]
+async fn damaged_pages_whose_records_have_expired_are_trimmed() {
+    let log = TestLog::random(&mut rng(1), 60, WITHOUT_GAPS);
+    let fixture = restarted(&uploaded(&log, 3).await).await;
+    for key in keys(&fixture, ".page").await {
+        flip(&fixture, &key, |len| len / 2).await;
+    }
+    fixture.log.set_log_start(tp(0), log.end_offset);
+    fixture.tier.retain(tp(0), 0, log.end_offset).await.unwrap();
+    assert_eq!(fixture.tier.segment_pages(tp(0)).next_readable().await.unwrap(), None);
+}
+
 #[tokio::test]
 async fn a_lost_page_and_one_of_its_objects_need_a_replica_only_for_that_object() {
     let log = TestLog::random(&mut rng(2), 60, WITHOUT_GAPS);
