@@ -212,5 +212,6 @@ fn seal_scanned(
     if let Some(index) = open.write_footer(core)? {
         core.store.footers.insert(Arc::new(index));
     }
-    Ok(())
+    // The footer makes a shortened file longer.
+    open.handle.sync_data().map_err(io("flush", &open.file.path))
 }

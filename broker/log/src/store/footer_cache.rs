@@ -160,12 +160,13 @@ struct Stored {
     position: u64,
 }
 
-fn read_stored(
+/// The trailer of a file of `size` bytes, if it has a valid one for this number.
+pub(crate) fn read_trailer(
     handle: &dyn DiskFile,
     journal_id: JournalId,
     number: u64,
     size: u64,
-) -> Result<Option<Stored>, ReadFailure> {
+) -> Result<Option<Trailer>, ReadFailure> {
     let Some(trailer_at) = size.checked_sub(TRAILER_LEN as u64) else {
         return Ok(None);
     };
@@ -174,16 +175,22 @@ fn read_stored(
         Err(failure) if failure.is_end() => return Ok(None),
         other => other?,
     }
-    let Some(trailer) = Trailer::decode(&trailer) else {
+    Ok(Trailer::decode(&trailer).filter(|trailer| {
+        let end = trailer.footer_position.checked_add(u64::from(trailer.footer_len));
+        (trailer.journal_id, trailer.file_number) == (journal_id, number)
+            && end.is_some_and(|end| end <= trailer_at)
+    }))
+}
+
+fn read_stored(
+    handle: &dyn DiskFile,
+    journal_id: JournalId,
+    number: u64,
+    size: u64,
+) -> Result<Option<Stored>, ReadFailure> {
+    let Some(trailer) = read_trailer(handle, journal_id, number, size)? else {
         return Ok(None);
     };
-    let end = trailer.footer_position.checked_add(u64::from(trailer.footer_len));
-    if trailer.journal_id != journal_id
-        || trailer.file_number != number
-        || end.is_none_or(|end| end > trailer_at)
-    {
-        return Ok(None);
-    }
     let mut body = vec![0; trailer.footer_len as usize];
     read_exact_at(handle, &mut body, trailer.footer_position)?;
     if crc32c(&body) != trailer.footer_crc {

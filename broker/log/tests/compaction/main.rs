@@ -10,6 +10,7 @@
 mod support;
 
 mod consumer;
+mod damage;
 mod purge;
 mod settings;
 mod start;

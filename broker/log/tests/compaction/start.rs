@@ -15,7 +15,7 @@ use strandline_protocol::record_batch::RecordBatchBuilder;
 use crate::consumer::consume_range;
 use crate::support::{open, sim_options, tp};
 
-const OPTIONS: CompactionOptions = CompactionOptions {
+pub(crate) const OPTIONS: CompactionOptions = CompactionOptions {
     uploaded_end: i64::MAX,
     end_offset: 20,
     high_watermark: 30,
@@ -34,14 +34,14 @@ fn batch(records: usize) -> Bytes {
     builder.build().unwrap()
 }
 
-fn append(journal: &Journal, log: &PartitionLog, batches: &[usize]) {
+pub(crate) fn append(journal: &Journal, log: &PartitionLog, batches: &[usize]) {
     for records in batches {
         let _ = log.append(batch(*records), 1, AppendOrigin::Client, None).unwrap();
     }
     while journal.step() {}
 }
 
-fn offsets(log: &PartitionLog, range: Range<i64>) -> Vec<i64> {
+pub(crate) fn offsets(log: &PartitionLog, range: Range<i64>) -> Vec<i64> {
     let read = consume_range(log, range.start, range.end).unwrap();
     read.iter().map(|record| record.offset).collect()
 }

@@ -207,7 +207,7 @@ impl Compactor {
 
     /// Compacts one partition after the other, beginning with this one, as long as there are any.
     async fn compact(&self, first: Arc<Partition>, place: Place, stop: CancellationToken) {
-        let (mut partition, mut previous) = (first, None);
+        let mut partition = first;
         while !stop.is_cancelled() {
             let tp = partition.topic_partition();
             let began = self.clock.monotonic();
@@ -249,9 +249,7 @@ impl Compactor {
                              values of their keys. Write these keys again to replace them");
                     }
                     self.metrics.finished(&compacted, self.clock.unix_millis(), took);
-                    // Damage can stop every pass at the same offset, while the log stays dirty.
-                    let result = (tp, compacted.end_offset, compacted.bytes_after);
-                    (previous.replace(result) == Some(result)).then(|| self.backoff())
+                    None
                 }
                 Err(Failure::TryAgain(reason)) => {
                     tracing::debug!(partition = %tp, ?place, reason, "compaction will be retried");

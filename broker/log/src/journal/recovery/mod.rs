@@ -45,7 +45,7 @@ use crate::format::{JournalId, Stream};
 use crate::options::JournalOptions;
 use crate::partition::Restored;
 use crate::store::files::FreeSlot;
-use crate::store::footer_cache::{FooterCache, read_footer};
+use crate::store::footer_cache::{FooterCache, read_footer, read_trailer};
 
 /// A file that is in use after recovery.
 #[derive(Debug)]
@@ -263,8 +263,11 @@ impl FileLoader<'_> {
                 FileUse::InUse(stream) => stream,
                 FileUse::Unused => continue,
             };
-            // A file that was shortened ends with its footer.
-            if candidate.len < header.size {
+            let len = candidate.len.min(header.size);
+            let trailer = read_trailer(&*candidate.handle, self.journal_id, header.number, len);
+            let has_trailer = trailer.map_err(unreadable(&candidate.path))?.is_some();
+            // A file that was shortened ends with its trailer.
+            if len < header.size && !has_trailer {
                 let cut = candidate.cut(header.number, header.size);
                 recovered.report.corruption.push(cut);
             }
@@ -272,7 +275,11 @@ impl FileLoader<'_> {
                 Stream::Hot => header.number == last_hot,
                 Stream::Cold => header.number > sealed_cold,
             };
-            let scanned = self.scan(candidate, header, stream, may_be_torn)?;
+            let mut scanned = self.scan(candidate, header, stream, may_be_torn)?;
+            // Only a complete file gets a trailer, or is shortened.
+            if stream == Stream::Cold && (has_trailer || len < header.size) {
+                scanned.supersede_sources();
+            }
             recovered.report.scanned_files += 1;
             recovered.report.scanned_groups += scanned.end.groups;
             recovered.report.scanned_bytes += scanned.end.valid_end;

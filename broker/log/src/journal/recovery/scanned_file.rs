@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use strandline_protocol::TopicPartition;
 use strandline_protocol::record_batch::batch_headers;
 
+use super::file_view::OffsetRange;
 use super::report::{Corruption, TornEnd};
 use super::scan::{ByteSource, Found, ScanEnd, ScanTarget, ScannedEntry, scan};
 use crate::batch;
@@ -13,7 +14,7 @@ use crate::format::Stream;
 use crate::format::entry::{EntryHeader, EntryKind};
 use crate::format::footer::decode_state;
 use crate::format::run::Run;
-use crate::journal::builder::FileBuilder;
+use crate::journal::builder::{CompactedRange, FileBuilder};
 use crate::partition::epochs::EpochCache;
 
 /// What a scanned file says of one log that is in no footer field.
@@ -116,6 +117,22 @@ impl ScannedFile {
         self.builder.partitions.is_empty()
             && self.builder.recycled.is_empty()
             && self.corruption.is_empty()
+    }
+
+    /// Lets the runs of a complete cold file replace those that it was made from, as its lost footer
+    /// did. A mix of both would bring back compacted records, and have borders within batches.
+    pub(crate) fn supersede_sources(&mut self) {
+        let sequence = self.builder.first_sequence;
+        for part in self.builder.partitions.values_mut() {
+            part.runs.sort_by_key(|run| run.base_offset);
+            let ranges = OffsetRange::join(part.runs.iter().copied()).into_iter();
+            part.compacted.extend(ranges.map(|range| CompactedRange {
+                sequence,
+                start_offset: range.base_offset,
+                end_offset: range.end_offset,
+                clean_end_offset: range.base_offset,
+            }));
+        }
     }
 
     /// Keeps an entry of the torn end. The caller has checked that it continues its log.

@@ -51,6 +51,7 @@ pub(super) struct Damage {
     /// The number of the file, which changes when the slot is used again.
     number: u64,
     bytes: Range<usize>,
+    file_len: usize,
     harm: Harm,
     /// The first of these bytes after the damage.
     first: u8,
@@ -81,7 +82,11 @@ impl Blocks {
         let journal = machine.handle.journal.get().filter(|_| machine.metadata().is_some());
         let Some(journal) = journal.filter(|_| now() >= self.next_check) else { return };
         self.next_check = now() + CHECK_INTERVAL;
-        let is_rewritten = || read(disk, &damage.path, damage.bytes.start) != Some([damage.first]);
+        // A start writes the footer of a shortened file at the original end.
+        let is_rewritten = || {
+            read(disk, &damage.path, damage.bytes.start) != Some([damage.first])
+                || read::<1>(disk, &damage.path, damage.file_len).is_some()
+        };
         let has_records = is_in_use && journal.sealed_files().contains(&damage.number);
         if (damage.harm != Harm::Footer || !has_records || is_rewritten()) && is_intact(journal) {
             tracing::info!("the journal of node {} is whole again", damage.node);
@@ -133,7 +138,8 @@ impl Blocks {
         }
         self.files.insert((node, number));
         cluster.product.clients.ledger.lock().has_damaged_blocks = true;
-        let damage = Damage { node, path, number, bytes, harm, first: damaged[0] };
+        let (file_len, first) = (file.len(), damaged[0]);
+        let damage = Damage { node, path, number, bytes, file_len, harm, first };
         tracing::info!("{damage:?}");
         trace::count(&format!("blocks damaged: {harm:?}"), 1);
         trace::count("blocks damaged with live records", (!is_intact(journal)).into());
