@@ -24,8 +24,7 @@ fn run(run: &mut Run) -> Result<()> {
     let tests = [
         ("the_metadata_survives_random_faults", run.amount(16_u32, 2_000)),
         ("a_seed_repeats_its_history_exactly", run.amount(2, 200)),
-        // Seed 33 meets a known fault with a manifest page: see docs/design/simulation.md.
-        ("random_seeds_pass", run.amount(32, 660)),
+        ("random_seeds_pass", run.amount(44, 660)),
         ("a_seed_repeats_its_history_of_whole_nodes_exactly", run.amount(4, 100)),
     ];
     for (test, seeds) in tests {

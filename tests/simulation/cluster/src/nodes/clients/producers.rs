@@ -238,8 +238,9 @@ async fn watch_leader(
     answered: u64,
 ) {
     let (node, mut polls) = (session.sockets.last_broker(), 0);
-    let is_held =
-        || clients.faults.has(Fault::Pause(node)) || clients.faults.has(Fault::Firewall(node));
+    // Before a leader packs a batch, it may read a sample of the log from its disk.
+    let holds = [Fault::Pause, Fault::Firewall, Fault::StallingDisk, Fault::HungDisk];
+    let is_held = || holds.iter().any(|fault| clients.faults.has(fault(node)));
     while let Some(is_deposed) =
         leader.as_ref().and_then(|replica| replica()).map(|it| it.followed_leader().is_some())
         && session.sockets.requests() <= answered + 1
