@@ -104,6 +104,10 @@ pub const ENFORCEMENT: i32 = 10;
 pub const SLOW_BROKERS: i32 = 10;
 /// `topic forget` compacts records that a table has not read.
 pub const FORGET_PASSES_TABLES: i32 = 10;
+/// Share partitions are stored as changes, with their locks and delays, and a tenant's restore keeps their runs.
+pub const SHARE_CHANGES: i32 = 10;
+/// A group that has only configs counts towards the limit of its tenant.
+pub const CONFIGURED_GROUPS: i32 = 10;
 
 /// The level of a cluster that this build cannot serve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -132,6 +136,8 @@ pub(crate) fn of_command(command: &Command) -> i32 {
         Command::NoteDeletedEnds(_) => LAST_POSITIONS,
         Command::SetEnforcement(_) => ENFORCEMENT,
         Command::SetSlowBroker(_) => SLOW_BROKERS,
+        Command::ChangeSharePartitions(_) => SHARE_CHANGES,
+        Command::RestoreGroup(c) if c.shares.iter().any(|it| !it.runs.is_empty()) => SHARE_CHANGES,
         _ => MIN,
     }
 }
@@ -159,6 +165,6 @@ mod tests {
             !matches!(decoded, Err(DecodeError::UnknownCommand { .. }))
         };
         let count = (0..=u16::MAX).filter(is_known).count();
-        assert_eq!(count, 63, "add the new command to `of_command`, and count it here");
+        assert_eq!(count, 64, "add the new command to `of_command`, and count it here");
     }
 }

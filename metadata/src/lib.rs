@@ -64,7 +64,7 @@ pub use image::schemas::{
 };
 pub use image::slow_broker::{SlowBroker, SlowCause};
 pub use image::table_state::REJECTED_SUFFIX;
-pub use image::table_usage::{commit_bytes_max, tenant_of_key};
+pub use image::table_usage::{commit_bytes_max, group_key, split_key, tenant_of_key};
 pub use image::{
     AclRule, Acls, BrokerRegistration, Brokers, COORDINATOR_SHARDS, CommittedOffset, Credentials,
     DeletedTopic, DeletedTopics, DrillRecord, EPOCHS_PER_LIFE, FormerTopic, Listener,

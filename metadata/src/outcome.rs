@@ -22,9 +22,9 @@ pub enum Reply {
         /// Number of ids.
         count: i32,
     },
-    /// Offsets are committed, but for those partitions whose topic is gone.
+    /// Offsets are committed, or the progress of a share group is stored, except in some partitions.
     OffsetsCommitted {
-        /// Partitions that no longer exist.
+        /// Partitions that no longer exist, or whose share state the proposer may not change.
         unknown: Vec<TopicPartition>,
     },
     /// The manifest was changed.

@@ -4,6 +4,8 @@
 pub const TOPIC: i8 = 2;
 /// A broker, or with an empty name all of them.
 pub const BROKER: i8 = 4;
+/// A group of any kind.
+pub const GROUP: i8 = 32;
 
 /// A link to another cluster. Kafka's protocol has none.
 pub const LINK: i8 = 100;

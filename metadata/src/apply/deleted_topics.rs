@@ -87,7 +87,7 @@ impl Image {
                 for FormerShare { partition, state } in shares {
                     let state = SharePartitionRecord { epoch: epoch_at(index), ..state.clone() };
                     let tp = TopicPartition { topic_id, partition: *partition };
-                    group.shares.insert(tp, Arc::new(state));
+                    group.set_share(tp, Some(state));
                 }
             });
         }
@@ -121,7 +121,9 @@ fn take_topic(group_id: &StrBytes, group: &mut GroupEntry, topic_id: &Uuid) -> F
     let offsets = offsets.collect();
     group.offsets.remove_topic(topic_id);
     group.pending.values_mut().for_each(|offsets| offsets.remove_topic(topic_id));
-    let shares = group.shares.extract_if(.., |tp, _| tp.topic_id == *topic_id);
+    let shared: Vec<_> =
+        group.shares.keys().filter(|tp| tp.topic_id == *topic_id).copied().collect();
+    let shares = shared.into_iter().filter_map(|tp| Some((tp, group.set_share(tp, None)?)));
     let shares = shares.map(|(tp, state)| FormerShare {
         partition: tp.partition,
         state: Arc::unwrap_or_clone(state),

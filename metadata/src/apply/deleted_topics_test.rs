@@ -39,7 +39,8 @@ fn positions(metadata: &SimulatedMetadata) -> Option<LastPositions> {
 fn groups_of_both_kinds_get_their_offsets_back() {
     let mut metadata = cluster();
     commit(&mut metadata, "billing", 40);
-    let shares = vec![ShareOffset { topic_id: TOPIC, partition: 0, start_offset: 7 }];
+    let shares =
+        vec![ShareOffset { topic_id: TOPIC, partition: 0, start_offset: 7, runs: Vec::new() }];
     apply(&mut metadata, RestoreGroup { group_id: "workers".into(), topics: Vec::new(), shares });
     delete(&mut metadata);
     let tables = metadata.tables();

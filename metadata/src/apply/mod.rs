@@ -13,7 +13,7 @@
 //! | `CommitOffsets` | generation and member, as Kafka does; the topic exists |
 //! | `PutGroup` | the generation does not go back (I13) |
 //! | `UpdateModernGroup` | the group is there, and its epoch does not go back (I13) |
-//! | `PutSharePartition` | leader, leader epoch and epoch of the state; the start offset does not go back |
+//! | `PutSharePartition`, `ChangeSharePartitions` | leader, leader epoch and epoch of the state; the start offset does not go back |
 //! | `SetShareOffsets` | the share group has no members |
 //! | `DeleteGroup` | the group has no members |
 //! | `CreateStoredTopic` | as `CreateTopic`; the id is that of a deleted topic, or reserved |
@@ -266,6 +266,7 @@ impl Image {
             Command::ExpireTransactionalIds(c) => self.expire_transactional_ids(&c),
             Command::UpdateModernGroup(c) => self.update_modern_group(c),
             Command::PutSharePartition(c) => self.put_share_partition(index, broker_id, c),
+            Command::ChangeSharePartitions(c) => self.change_share_partitions(index, broker_id, &c),
             Command::SetShareOffsets(c) => self.set_share_offsets(index, &c),
             Command::AddAcls(c) => self.add_acls(&c),
             Command::RemoveAcls(c) => self.remove_acls(&c),

@@ -9,7 +9,10 @@ use super::offsets::check_shard;
 use crate::image::offset_expiration::is_idle;
 use crate::image::tables::GroupEntry;
 use crate::outcome::{Outcome, Refusal, Reply};
-use crate::records::{ModernGroupRecord, PutSharePartition, SetShareOffsets, SharePartitionRecord};
+use crate::records::{
+    ChangeSharePartitions, ModernGroupRecord, PutSharePartition, SetShareOffsets,
+    SharePartitionChange, SharePartitionRecord,
+};
 
 impl Image {
     /// Only the leader of the partition changes it (I13). A state that was replaced is never continued: each
@@ -45,9 +48,36 @@ impl Image {
                 }
                 _ => return Err(Refusal::FencedStateEpoch),
             }
-            Arc::make_mut(group).shares.insert(key, Arc::new(state));
+            Arc::make_mut(group).set_share(key, Some(state));
             Ok(Reply::Done)
         })
+    }
+
+    /// Each partition passes the checks of [`Self::put_share_partition`] on its own.
+    pub(super) fn change_share_partitions(
+        &mut self,
+        index: u64,
+        broker_id: i32,
+        command: &ChangeSharePartitions,
+    ) -> Outcome {
+        let mut unknown = Vec::new();
+        for change in &command.partitions {
+            let SharePartitionChange { topic_id, partition, leader_epoch, .. } = *change;
+            let (key, group_id) =
+                (TopicPartition { topic_id, partition }, command.group_id.clone());
+            let state = self.tables.share_partition(&group_id, &key).map(|it| it.changed(change));
+            let put = state.map(|state| PutSharePartition {
+                group_id,
+                topic_id,
+                partition,
+                leader_epoch,
+                state,
+            });
+            if put.is_none_or(|put| self.put_share_partition(index, broker_id, put).is_err()) {
+                unknown.push(key);
+            }
+        }
+        Ok(Reply::OffsetsCommitted { unknown })
     }
 
     pub(super) fn set_share_offsets(&mut self, index: u64, command: &SetShareOffsets) -> Outcome {
@@ -85,7 +115,7 @@ impl Image {
                 let (topic_id, partition) = (offset.topic_id, offset.partition);
                 let key = TopicPartition { topic_id, partition };
                 if offset.start_offset < 0 {
-                    group.shares.remove(&key);
+                    group.set_share(key, None);
                     continue;
                 }
                 let state = SharePartitionRecord {
@@ -93,9 +123,9 @@ impl Image {
                     start_offset: offset.start_offset,
                     counted_offset: offset.start_offset,
                     topic_partitions: count,
-                    runs: Vec::new(),
+                    runs: offset.runs.clone(),
                 };
-                group.shares.insert(key, Arc::new(state));
+                group.set_share(key, Some(state));
             }
             Ok(Reply::Done)
         })
@@ -130,6 +160,21 @@ impl GroupEntry {
     /// Whether it is a share group.
     pub(crate) fn is_share(&self) -> bool {
         self.modern.as_ref().is_some_and(|modern| modern.record.is_share())
+    }
+
+    /// Replaces or removes its progress in a partition, and returns the former one.
+    pub(crate) fn set_share(
+        &mut self,
+        partition: TopicPartition,
+        state: Option<SharePartitionRecord>,
+    ) -> Option<Arc<SharePartitionRecord>> {
+        self.share_runs += state.as_ref().map_or(0, |state| state.runs.len());
+        let former = match state {
+            Some(state) => self.shares.insert(partition, Arc::new(state)),
+            None => self.shares.remove(&partition),
+        };
+        self.share_runs -= former.as_ref().map_or(0, |state| state.runs.len());
+        former
     }
 }
 

@@ -12,10 +12,7 @@ use crate::{Limit, tenant_of_key};
 impl Image {
     /// Checks that the group exists or may be created.
     pub(super) fn admit_group(&self, key: &str) -> Result<(), Refusal> {
-        if tenant_of_key(key).is_empty() || self.tables.has_group(key) {
-            return Ok(());
-        }
-        self.admit_to_tables(key, Limit::Groups, 1)
+        self.tables.admit_group(&self.topology, key)
     }
 
     /// Checks that a group may have offsets for `partitions`. `exists` tells those that it has.
@@ -46,7 +43,7 @@ impl Image {
         self.topology.check_limit(
             tenant,
             limit,
-            self.tables.count(tenant, limit).unwrap_or(0),
+            self.tables.count(&self.topology, tenant, limit).unwrap_or(0),
             added,
         )
     }
@@ -62,7 +59,8 @@ mod tests {
 
     #[test]
     fn what_is_counted_step_by_step_equals_a_recount() {
-        let (tables, key, topic) = (Image::default().tables, "\u{1}a\u{1}g", Uuid([1; 16]));
+        let Image { tables, topology, .. } = Image::default();
+        let (key, topic) = ("\u{1}a\u{1}g", Uuid([1; 16]));
         let offset = |partition, metadata| StoredOffset {
             partition,
             leader_epoch: 0,
@@ -74,14 +72,17 @@ mod tests {
             tables.change_group(key, |shard: &mut TableShard| {
                 change(std::sync::Arc::make_mut(shard.groups.entry(key.into()).or_default()));
             });
-            let counted = (tables.count("a", Limit::Offsets), tables.offset_bytes("a"));
+            let counted = (tables.count(&topology, "a", Limit::Offsets), tables.offset_bytes("a"));
             // `retain` counts the group's offsets again.
             tables.change_group(key, |shard| {
                 let group = std::sync::Arc::make_mut(shard.groups.get_mut(key).unwrap());
                 group.offsets.retain(|_, _| true);
             });
             tables.recount();
-            assert_eq!(counted, (tables.count("a", Limit::Offsets), tables.offset_bytes("a")));
+            assert_eq!(
+                counted,
+                (tables.count(&topology, "a", Limit::Offsets), tables.offset_bytes("a"))
+            );
             counted.0.unwrap()
         };
         assert_eq!(offsets_after(&|group| group.offsets.set(topic, offset(1, "note"))), 1);
@@ -93,6 +94,9 @@ mod tests {
         assert_eq!(offsets_after(&|group| group.complete_pending(7, true)), 2);
         assert_eq!(offsets_after(&|group| group.offsets.remove(&topic, 1)), 1);
         tables.change_group(key, |shard| shard.groups.remove(key));
-        assert_eq!((tables.count("a", Limit::Groups), tables.offset_bytes("a")), (Some(0), (0, 0)));
+        assert_eq!(
+            (tables.count(&topology, "a", Limit::Groups), tables.offset_bytes("a")),
+            (Some(0), (0, 0))
+        );
     }
 }

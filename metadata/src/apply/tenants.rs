@@ -168,7 +168,9 @@ mod tests {
 
     use super::*;
     use crate::image::{Limit, NO_BROKER};
-    use crate::records::{AclRecord, AddAcls, Erase, NoteErasure, RaftMembership};
+    use crate::records::{
+        AclRecord, AddAcls, ConfigChange, Erase, NoteErasure, RaftMembership, SetConfigs,
+    };
     use crate::snapshot::{Capture, encode, read_snapshot};
 
     fn tenant(version: i64, plan: &str) -> TenantEntry {
@@ -199,6 +201,38 @@ mod tests {
         let (_, read) = read_snapshot(std::io::Cursor::new(bytes), "test".as_ref()).unwrap();
         assert_eq!(read.topology.tenants, image.topology.tenants);
         assert_eq!(read.topology.plans, image.topology.plans);
+    }
+
+    #[test]
+    fn groups_that_have_only_configs_count_from_level_10() {
+        let mut image = Image::default();
+        let limits = [(Limit::Groups, 1)].into();
+        image.put_plan(&Plan { limits, ..plan(Plan::DEFAULT, 1) }.record()).unwrap();
+        let configure = |image: &mut Image, group: &str, value: Option<&str>| {
+            let change =
+                ConfigChange { name: "share.ordering".into(), value: value.map(Into::into) };
+            let (resource_type, tenant) = (crate::resource_type::GROUP, "acme".into());
+            image
+                .set_configs(SetConfigs {
+                    resource_type,
+                    tenant,
+                    resource_name: group.into(),
+                    changes: vec![change],
+                })
+                .map(drop)
+        };
+        image.topology.level = 9;
+        for group in ["a", "b"] {
+            configure(&mut image, group, Some("key")).unwrap();
+        }
+        image.topology.level = 10;
+        let (refused, key) =
+            (Err(Refusal::TenantLimit(Limit::Groups)), |id| crate::group_key("acme", id));
+        assert_eq!(configure(&mut image, "c", Some("key")), refused);
+        assert_eq!([image.admit_group(&key("a")), image.admit_group(&key("c"))], [Ok(()), refused]);
+        for (group, value) in [("a", Some("none")), ("a", None), ("b", None), ("c", Some("key"))] {
+            configure(&mut image, group, value).unwrap();
+        }
     }
 
     #[test]

@@ -328,6 +328,11 @@ impl Image {
         } else {
             if command.changes.iter().any(|change| change.value.is_some()) {
                 self.topology.check_not_deleted(&command.tenant)?;
+                if command.resource_type == resource_type::GROUP
+                    && self.topology.level >= level::CONFIGURED_GROUPS
+                {
+                    self.admit_group(&crate::group_key(&command.tenant, &command.resource_name))?;
+                }
             }
             let key = ResourceKey {
                 resource_type: command.resource_type,

@@ -146,6 +146,8 @@ commands! {
     UpdateModernGroup,
     /// Stores the progress of a share group in a partition.
     PutSharePartition,
+    /// Stores what has changed in some partitions of a share group.
+    ChangeSharePartitions,
     /// Moves a share group without members.
     SetShareOffsets,
     /// Adds ACLs.
@@ -197,6 +199,7 @@ pub(crate) fn grows(kind: u16) -> bool {
             | CommitTransactionalOffsets::KIND
             | UpdateModernGroup::KIND
             | PutSharePartition::KIND
+            | ChangeSharePartitions::KIND
             | SetShareOffsets::KIND
             | AddAcls::KIND
             | ReportUsage::KIND

@@ -19,6 +19,7 @@ pub(crate) mod quotas;
 pub(crate) mod reassignment;
 pub(crate) mod schemas;
 pub(crate) mod sharded;
+mod share_runs;
 mod slots;
 pub(crate) mod slow_broker;
 pub(crate) mod table_state;

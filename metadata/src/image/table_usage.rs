@@ -4,6 +4,7 @@
 //! and they are counted again when a snapshot is read. Only the counts decide anything in `apply`;
 //! the bytes are an estimate for the coordinators.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use strandline_protocol::codec::StrBytes;
@@ -18,13 +19,29 @@ const GROUP_BYTES: u64 = 1024;
 /// Memory of the progress of a share group in a partition.
 const SHARE_PARTITION_BYTES: u64 = 256;
 
+/// Memory of one of its runs, here and at the leader of the partition.
+const SHARE_RUN_BYTES: u64 = 152;
+
 /// Begins and ends the tenant in the key of a group or transactional id (lasting).
 const SEPARATOR: char = '\u{1}';
 
 /// The tenant of the group or transactional id with this key; empty if it has none.
 pub fn tenant_of_key(key: &str) -> &str {
+    split_key(key).0
+}
+
+/// The tenant and the id of the group or transactional id with this key.
+pub fn split_key(key: &str) -> (&str, &str) {
     let marked = key.strip_prefix(SEPARATOR).and_then(|rest| rest.split_once(SEPARATOR));
-    marked.map_or("", |(tenant, _)| tenant)
+    marked.unwrap_or(("", key))
+}
+
+/// The key of a group or transactional id of `tenant`. No two tenants have a key in common.
+pub fn group_key<'a>(tenant: &str, id: &'a str) -> Cow<'a, str> {
+    if tenant.is_empty() && !id.starts_with(SEPARATOR) {
+        return id.into();
+    }
+    format!("{SEPARATOR}{tenant}{SEPARATOR}{id}").into()
 }
 
 /// The most memory that committing `topics` adds, in bytes.
@@ -66,7 +83,8 @@ impl Usage {
             + (2 * key.len() + classic + modern) as u64
             + group.offsets.bytes()
             + pending.sum::<u64>()
-            + shares * SHARE_PARTITION_BYTES;
+            + shares * SHARE_PARTITION_BYTES
+            + group.share_runs as u64 * SHARE_RUN_BYTES;
         Self { groups: 1, offsets, transactional_ids: 0, bytes }
     }
 

@@ -19,10 +19,12 @@ use super::offset_expiration::{OffsetExpiration, is_idle};
 use super::schemas::Registries;
 use super::sharded::{SHARDS, ShardKey};
 use super::table_usage::{TableUsage, Usage};
+use super::table_usage::{group_key, split_key};
 use super::topology::{COORDINATOR_SHARDS, Topology, group_hash};
 use super::usage::MeteredUsage;
 use crate::Limit;
 use crate::records::{GroupRecord, SharePartitionRecord, TransactionRecord};
+use crate::{Refusal, level, resource_type};
 
 /// Read access to the tables. A clone reads the same tables; what it sees is at least as new as
 /// any reply that was received before.
@@ -99,8 +101,10 @@ pub(crate) struct GroupEntry {
     pub(crate) offsets: GroupOffsets,
     /// Offsets that count when the transaction of a producer is committed.
     pub(crate) pending: BTreeMap<i64, GroupOffsets>,
-    /// The progress of a share group.
+    /// The progress of a share group. Only `set_share` changes it.
     pub(crate) shares: BTreeMap<TopicPartition, Arc<SharePartitionRecord>>,
+    /// The number of runs in `shares`.
+    pub(crate) share_runs: usize,
 }
 
 /// A committed offset as it is read.
@@ -177,15 +181,39 @@ impl Default for Tables {
 
 impl Tables {
     /// How many groups, offsets, transactional ids or schemas a tenant has; `None` for other limits.
-    pub fn count(&self, tenant: &str, limit: Limit) -> Option<u64> {
+    pub fn count(&self, topology: &Topology, tenant: &str, limit: Limit) -> Option<u64> {
         let usage = self.usage.read().of_tenant(tenant);
         match limit {
+            Limit::Groups if !tenant.is_empty() && topology.level >= level::CONFIGURED_GROUPS => {
+                let configured = topology.configs_of_type(resource_type::GROUP, tenant);
+                let others = configured.filter(|(id, _)| !self.has_group(&group_key(tenant, id)));
+                Some(usage.groups + others.count() as u64)
+            }
             Limit::Groups => Some(usage.groups),
             Limit::Offsets => Some(usage.offsets),
             Limit::TransactionalIds => Some(usage.transactional_ids),
             Limit::Schemas => Some(self.registries().of(tenant).count()),
             _ => None,
         }
+    }
+
+    /// Checks that the group with this key counts towards the limit of its tenant already, or fits into it.
+    ///
+    /// # Errors
+    /// The tenant is at its limit, or deleted.
+    pub fn admit_group(&self, topology: &Topology, key: &str) -> Result<(), Refusal> {
+        let (tenant, id) = split_key(key);
+        let is_configured = || {
+            topology.level >= level::CONFIGURED_GROUPS
+                && topology.configs(resource_type::GROUP, tenant, id).is_some()
+        };
+        if tenant.is_empty() || self.has_group(key) {
+            return Ok(());
+        } else if is_configured() {
+            return topology.check_not_deleted(tenant);
+        }
+        let groups = self.count(topology, tenant, Limit::Groups).unwrap_or(0);
+        topology.check_limit(tenant, Limit::Groups, groups, 1)
     }
 
     /// An estimate of the memory of stored groups and their offsets, in bytes: of all groups, and

@@ -418,12 +418,11 @@ impl Topology {
         resource_type: i8,
         tenant: &str,
     ) -> impl Iterator<Item = (&StrBytes, &Arc<BTreeMap<String, String>>)> {
-        let of_type =
-            move |key: &&ResourceKey| key.resource_type == resource_type && *key.tenant == *tenant;
-        self.configs
-            .iter()
-            .filter(move |(key, _)| of_type(key))
-            .map(|(key, configs)| (&key.name, configs))
+        let first = ResourceKey { resource_type, tenant: tenant.into(), name: StrBytes::default() };
+        let own = self.configs.range(first..).take_while(move |(key, _)| {
+            key.resource_type == resource_type && *key.tenant == *tenant
+        });
+        own.map(|(key, configs)| (&key.name, configs))
     }
 
     /// The ACLs of a tenant, `None` if it has none.

@@ -38,7 +38,8 @@ use crate::image::{
 use crate::level;
 use crate::outcome::Refusal;
 use crate::records::{
-    CreateStoredTopic, GroupRecord, PartitionAssignment, ReserveTopic, SnapshotHeader,
+    CreateStoredTopic, GroupRecord, PartitionAssignment, ReserveTopic, SharePartitionRecord,
+    SnapshotHeader,
 };
 use crate::resource_type;
 use crate::snapshot::reserve::AvailableSpace;
@@ -424,12 +425,11 @@ fn cut_group(
             }
         }
     }
-    for (tp, share) in &mut group.shares {
-        if let Some(restored) = offsets.get(tp).filter(|found| found.moves(share.start_offset)) {
-            let share = Arc::make_mut(share);
-            share.start_offset = restored.end;
-            share.counted_offset = restored.end;
-            share.runs.clear();
+    for (tp, share) in group.shares.clone() {
+        if let Some(restored) = offsets.get(&tp).filter(|found| found.moves(share.start_offset)) {
+            let (start_offset, counted_offset, runs) = (restored.end, restored.end, Vec::new());
+            let share = SharePartitionRecord { start_offset, counted_offset, runs, ..*share };
+            group.set_share(tp, Some(share));
         }
     }
 }

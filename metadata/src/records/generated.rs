@@ -3659,6 +3659,7 @@ pub struct ShareOffset {
     pub topic_id: Uuid,
     pub partition: i32,
     pub start_offset: i64,
+    pub runs: Vec<ShareRun>,
 }
 
 impl ShareOffset {
@@ -3668,7 +3669,15 @@ impl ShareOffset {
         s.topic_id = r.uuid()?;
         s.partition = r.i32()?;
         s.start_offset = r.i64()?;
-        if f { r.skip_tagged_fields()?; }
+        if f {
+            r.tagged_fields(|tag, r| {
+                match tag {
+                    0 => s.runs = r.array(f, "runs", |r| Ok(ShareRun::read(r, v)?))?,
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
+        }
         Ok(s)
     }
 
@@ -3678,7 +3687,10 @@ impl ShareOffset {
         w.uuid(s.topic_id);
         w.i32(s.partition);
         w.i64(s.start_offset);
-        if f { w.unsigned_varint(0); }
+        if f {
+            w.unsigned_varint(u32::from(!s.runs.is_empty()));
+            if !s.runs.is_empty() { w.tagged_field(0, |w| { w.array(f, &s.runs, |w, x| { x.write(w, v)?; Ok(()) })?; Ok(()) })?; }
+        }
         Ok(())
     }
 }
@@ -3690,6 +3702,7 @@ impl ShareOffset {
         s.topic_id = g.uuid();
         s.partition = g.i32();
         s.start_offset = g.i64();
+        s.runs = (0..g.count()).map(|_| ShareRun::sample(g, v)).collect();
         let _ = (g, v);
         s
     }
@@ -3718,6 +3731,158 @@ impl Message for SetShareOffsets {
 impl SetShareOffsets {
     /// Number that tells this record from others in the same place.
     pub const KIND: u16 = 42;
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ChangeSharePartitions {
+    pub group_id: StrBytes,
+    pub partitions: Vec<SharePartitionChange>,
+}
+
+impl ChangeSharePartitions {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.group_id = r.string(f, "group_id")?;
+        s.partitions = r.array(f, "partitions", |r| Ok(SharePartitionChange::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.string(f, &s.group_id)?;
+        w.array(f, &s.partitions, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ChangeSharePartitions {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.group_id = g.string();
+        s.partitions = (0..g.count()).map(|_| SharePartitionChange::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct SharePartitionChange {
+    pub topic_id: Uuid,
+    pub partition: i32,
+    pub leader_epoch: i32,
+    pub epoch: i64,
+    pub start_offset: i64,
+    pub runs: Vec<ChangedShareRun>,
+}
+
+impl SharePartitionChange {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.topic_id = r.uuid()?;
+        s.partition = r.i32()?;
+        s.leader_epoch = r.i32()?;
+        s.epoch = r.i64()?;
+        s.start_offset = r.i64()?;
+        s.runs = r.array(f, "runs", |r| Ok(ChangedShareRun::read(r, v)?))?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.uuid(s.topic_id);
+        w.i32(s.partition);
+        w.i32(s.leader_epoch);
+        w.i64(s.epoch);
+        w.i64(s.start_offset);
+        w.array(f, &s.runs, |w, x| { x.write(w, v)?; Ok(()) })?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl SharePartitionChange {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.topic_id = g.uuid();
+        s.partition = g.i32();
+        s.leader_epoch = g.i32();
+        s.epoch = g.i64();
+        s.start_offset = g.i64();
+        s.runs = (0..g.count()).map(|_| ChangedShareRun::sample(g, v)).collect();
+        let _ = (g, v);
+        s
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ChangedShareRun {
+    pub first_offset: i64,
+    pub run: ShareRun,
+}
+
+impl ChangedShareRun {
+    pub(crate) fn read(r: &mut Reader, v: i16) -> Result<Self, CodecError> {
+        let f = true;
+        let mut s = Self::default();
+        s.first_offset = r.i64()?;
+        s.run = ShareRun::read(r, v)?;
+        if f { r.skip_tagged_fields()?; }
+        Ok(s)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer, v: i16) -> Result<(), CodecError> {
+        let f = true;
+        let s = self;
+        w.i64(s.first_offset);
+        s.run.write(w, v)?;
+        if f { w.unsigned_varint(0); }
+        Ok(())
+    }
+}
+
+#[cfg(feature = "arbitrary")]
+impl ChangedShareRun {
+    pub(crate) fn sample(g: &mut dyn strandline_protocol::sample::Source, v: i16) -> Self {
+        let mut s = Self::default();
+        s.first_offset = g.i64();
+        s.run = ShareRun::sample(g, v);
+        let _ = (g, v);
+        s
+    }
+}
+
+impl Message for ChangeSharePartitions {
+    const NAME: &'static str = "ChangeSharePartitions";
+    const VERSIONS: std::ops::RangeInclusive<i16> = 0..=0;
+    const FLEXIBLE_FROM: Option<i16> = Some(0);
+
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        Self::read(reader, version)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) -> Result<(), CodecError> {
+        if !Self::VERSIONS.contains(&version) {
+            return Err(CodecError::UnsupportedVersion { message: Self::NAME, version });
+        }
+        self.write(writer, version)
+    }
+}
+
+impl ChangeSharePartitions {
+    /// Number that tells this record from others in the same place.
+    pub const KIND: u16 = 43;
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -9399,6 +9564,8 @@ pub struct ShareRun {
     pub count: i32,
     pub deliveries: i16,
     pub failure: i8,
+    pub until_ms: i64,
+    pub holder: i64,
 }
 
 impl ShareRun {
@@ -9411,6 +9578,8 @@ impl ShareRun {
             r.tagged_fields(|tag, r| {
                 match tag {
                     0 => s.failure = r.i8()?,
+                    1 => s.until_ms = r.i64()?,
+                    2 => s.holder = r.i64()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -9425,8 +9594,10 @@ impl ShareRun {
         w.i32(s.count);
         w.i16(s.deliveries);
         if f {
-            w.unsigned_varint(u32::from(s.failure != 0));
+            w.unsigned_varint(u32::from(s.failure != 0) + u32::from(s.until_ms != 0) + u32::from(s.holder != 0));
             if s.failure != 0 { w.tagged_field(0, |w| { w.i8(s.failure); Ok(()) })?; }
+            if s.until_ms != 0 { w.tagged_field(1, |w| { w.i64(s.until_ms); Ok(()) })?; }
+            if s.holder != 0 { w.tagged_field(2, |w| { w.i64(s.holder); Ok(()) })?; }
         }
         Ok(())
     }
@@ -9439,6 +9610,8 @@ impl ShareRun {
         s.count = g.i32();
         s.deliveries = g.i16();
         s.failure = g.i8();
+        s.until_ms = g.i64();
+        s.holder = g.i64();
         let _ = (g, v);
         s
     }

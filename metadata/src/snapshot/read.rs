@@ -419,7 +419,7 @@ impl Builder {
         let shard = &mut self.shards[group_shard(&record.group_id)];
         let entry = shard.groups.entry(record.group_id.detached()).or_default();
         let key = TopicPartition { topic_id: record.topic_id, partition: record.partition };
-        Arc::make_mut(entry).shares.insert(key, Arc::new(record.state));
+        Arc::make_mut(entry).set_share(key, Some(record.state));
         Ok(())
     }
 

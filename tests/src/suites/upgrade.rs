@@ -9,9 +9,12 @@ use anyhow::{Context as _, Result, ensure};
 use strandline_harness::broker::{Broker, refuses};
 use strandline_harness::clients::Client;
 use strandline_harness::cluster::{Cluster, NODES};
+use strandline_harness::wire::Wire;
 use strandline_harness::{tools, workspace};
 
 use super::admin::Api;
+use super::fixtures::share_member::{ACCEPT, RELEASE, ShareMember};
+use super::fixtures::state::{batch, configure_group, with_client};
 use crate::shared::witnesses::Witnesses;
 use crate::suite::{Class, Need, Run, Suite, When};
 
@@ -56,15 +59,18 @@ fn run(run: &mut Run) -> Result<()> {
         }
     };
     let witnesses = Witnesses::start(cluster.bootstrap(), TOPIC, &[("retention.ms", "-1")])?;
+    let mut queue = Queue::create(cluster.bootstrap())?;
     for (name, program) in to_all {
         let outcome = restart_all(&mut cluster, program);
         run.note(format_args!("after {:.0?}: {name}", run.elapsed()));
         if !run.check(format_args!("every broker is {name}"), outcome) {
             break;
         }
+        run.check(format_args!("a queue continues when they are {name}"), queue.work());
     }
     let former = level(&cluster)?;
     run.check("the level is finalized", finalize(&cluster));
+    run.check("the queue continues at the new level", queue.work());
     if let Some(previous) = &previous {
         run.check(
             "there is no way back",
@@ -74,6 +80,44 @@ fn run(run: &mut Run) -> Result<()> {
     witnesses.judge(run)?;
     run.check("clean stop", cluster.stop());
     Ok(())
+}
+
+/// An ordered queue in which one key fails again and again, while the records of another are finished one by one.
+struct Queue {
+    bootstrap: String,
+    finished: i64,
+}
+
+impl Queue {
+    const NAME: &str = "upgrade-queue";
+
+    fn create(bootstrap: &str) -> Result<Self> {
+        // With one replica, its leader does not move between a fetch and its acknowledgement.
+        Wire::connect(bootstrap)?.create_topic_on(
+            Self::NAME,
+            &NODES[..1],
+            &[("retention.ms", "-1")],
+        )?;
+        with_client(bootstrap, async |client| {
+            configure_group(&client, Self::NAME, &[("share.ordering", "key")]).await?;
+            let records = [("failing", Some("job")), ("other", Some("job"))].repeat(6);
+            Ok(client.produce(Self::NAME, 0, batch(&records, None)?.to_bytes()).await?)
+        })?;
+        let mut queue = Self { bootstrap: bootstrap.to_owned(), finished: 0 };
+        queue.work().map(|()| queue)
+    }
+
+    fn work(&mut self) -> Result<()> {
+        let next = 2 * self.finished + 1;
+        self.finished += 1;
+        with_client(&self.bootstrap, async |client| {
+            let mut worker = ShareMember::join(&client, Self::NAME, Self::NAME).await?;
+            let acquired = worker.acquire().await?;
+            ensure!(acquired == [0, next].into(), "it has delivered {acquired:?}");
+            worker.acknowledge(0..=0, RELEASE).await?;
+            worker.acknowledge(next..=next, ACCEPT).await
+        })
+    }
 }
 
 /// Starts one broker after the other with a program, while the others serve.

@@ -74,8 +74,8 @@ impl Tenancy {
             Limit::LocalBytes => Some(totals.local_bytes),
             Limit::Connections => Some(totals.connections),
             _ => {
-                let counted = self.metadata.topology().count(tenant, limit);
-                counted.or_else(|| self.metadata.tables().count(tenant, limit))
+                let (topology, tables) = (self.metadata.topology(), self.metadata.tables());
+                topology.count(tenant, limit).or_else(|| tables.count(&topology, tenant, limit))
             }
         }
     }

@@ -28,6 +28,8 @@ pub enum PoolName {
     Replication,
     /// Members, subscriptions and assignments of groups.
     Coordinators,
+    /// The windows of share groups.
+    Queues,
     /// The last batches of idempotent producers, by partition.
     Producers,
     /// The footers of journal files, the index of tail objects and the samples of lag.
@@ -36,16 +38,17 @@ pub enum PoolName {
 
 impl PoolName {
     /// Every pool with its share of the budget in percent; the sum is 100.
-    pub const SHARES: [(Self, u64); 11] = [
+    pub const SHARES: [(Self, u64); 12] = [
         (Self::Requests, 23),
         (Self::SmallRequests, 2),
         (Self::Responses, 18),
         (Self::SmallResponses, 2),
-        (Self::TailCache, 15),
+        (Self::TailCache, 12),
         (Self::ChunkCache, 12),
         (Self::ReadAhead, 8),
         (Self::Replication, 5),
         (Self::Coordinators, 5),
+        (Self::Queues, 3),
         (Self::Producers, 8),
         (Self::Indexes, 2),
     ];
@@ -62,6 +65,7 @@ impl PoolName {
             Self::ReadAhead => "read_ahead",
             Self::Replication => "replication",
             Self::Coordinators => "coordinators",
+            Self::Queues => "queues",
             Self::Producers => "producers",
             Self::Indexes => "indexes",
         }
@@ -367,7 +371,7 @@ pub fn upload_memory(total: u64) -> u64 {
 /// The setting `memory`, split into pools. Caches allocate on demand: the budget is their limit.
 #[derive(Debug, Clone)]
 pub struct MemoryBudget {
-    pools: Arc<[Arc<Pool>; 11]>,
+    pools: Arc<[Arc<Pool>; PoolName::SHARES.len()]>,
 }
 
 impl MemoryBudget {

@@ -46,7 +46,7 @@ impl OffsetMemory {
     }
 
     /// Whether the group with this key may take `bytes` more.
-    fn has_room(self, metadata: &Metadata, key: &str, bytes: u64) -> bool {
+    pub(super) fn has_room(self, metadata: &Metadata, key: &str, bytes: u64) -> bool {
         let tenant = tenant_of_key(key);
         let (total, own) = metadata.tables().offset_bytes(tenant);
         let left_free = if tenant.is_empty() { 0 } else { own + bytes };
@@ -131,9 +131,9 @@ impl GroupCoordinator {
             return Ok(());
         }
         let topology = metadata.topology();
-        let groups = metadata.tables().count(tenant, Limit::Groups).unwrap_or(0);
-        let counted = topology.check_limit(tenant, Limit::Groups, groups, 1);
-        counted
+        metadata
+            .tables()
+            .admit_group(&topology, key)
             .map_err(|refusal| explain_refusal(&topology, tenant, &refusal.into()))
             .and_then(|()| self.options().offset_memory.check(metadata, key))
             .map_err(|reason| {

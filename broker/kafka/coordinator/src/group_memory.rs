@@ -1,4 +1,4 @@
-//! The memory of groups with members, and each tenant's share of it.
+//! The memory of groups with members or of share partitions, and each tenant's share of it.
 //!
 //! A share is no fixed fraction: a tenant may have as much as remains free. Alone it gets half of
 //! the pool, and however many tenants are greedy, each leaves as much to the others as it takes.
@@ -19,7 +19,7 @@ pub(super) enum Claimant {
     KnownMember = 2,
 }
 
-/// The pool `coordinators`, with the bytes of each tenant that has groups in memory.
+/// The pool `coordinators` or `queues`, with the bytes of each tenant that has groups in memory.
 #[derive(Debug)]
 pub(super) struct GroupMemory {
     pool: Arc<Pool>,
@@ -36,6 +36,11 @@ impl GroupMemory {
         let tenant = Some(tenant_of_key(key)).filter(|tenant| !tenant.is_empty());
         let tenant_bytes = tenant.map(|tenant| self.bytes_of(tenant));
         GroupReservation { reservation: self.pool.reservation(), tenant_bytes }
+    }
+
+    /// Whether a tenant may have reached its share.
+    pub(super) fn is_short(&self) -> bool {
+        self.pool.used() >= self.pool.limit() / 3
     }
 
     fn bytes_of(&self, tenant: &str) -> Arc<AtomicUsize> {
@@ -63,6 +68,14 @@ pub(super) struct GroupReservation {
 impl GroupReservation {
     pub(super) fn bytes(&self) -> usize {
         self.reservation.bytes()
+    }
+
+    /// The size to which it could grow now for a [`Claimant::NewMember`].
+    pub(super) fn bytes_max(&self) -> usize {
+        let free = self.reservation.pool().available();
+        let of_tenant =
+            |own: &Arc<AtomicUsize>| free.saturating_sub(own.load(Ordering::Relaxed)) / 2;
+        self.bytes() + self.tenant_bytes.as_ref().map_or(free, of_tenant)
     }
 
     /// Takes `more` bytes if the pool and the tenant's share have them now.

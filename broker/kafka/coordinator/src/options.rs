@@ -96,9 +96,6 @@ impl GroupCoordinatorOptions {
     }
 }
 
-/// Kafka's number of groups as resources with settings.
-pub(super) const GROUP_RESOURCE: i8 = 32;
-
 impl GroupCoordinatorOptions {
     /// The options of one group, with its own settings.
     pub(super) fn modern_of(
@@ -139,7 +136,7 @@ impl GroupCoordinatorOptions {
 /// A setting of the group itself.
 fn own_millis(topology: &Topology, group_id: &str, setting: &Key<i32>) -> Option<Duration> {
     let (tenant, name) = Namespace.split_key(group_id);
-    let own = topology.configs(GROUP_RESOURCE, tenant, name)?;
+    let own = topology.configs(strandline_metadata::resource_type::GROUP, tenant, name)?;
     let millis = own.get(setting.setting().name)?.parse().ok()?;
     Some(Duration::from_millis(millis))
 }

@@ -9,9 +9,6 @@ use strandline_protocol::codec::StrBytes;
 
 use super::principal::Tenant;
 
-/// Separates tenant and name in a key. Keys of clients without a tenant are their names, unless those begin with it.
-const SEPARATOR: char = '\u{1}';
-
 /// The only way from a client's name or id to an entry of the image.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Namespace;
@@ -85,16 +82,12 @@ impl Namespace {
 
     /// The key of a group or transactional id of `tenant`. No two tenants have a key in common.
     pub fn group_key<'a>(&self, tenant: &Tenant, group_id: &'a str) -> Cow<'a, str> {
-        if tenant.name().is_empty() && !group_id.starts_with(SEPARATOR) {
-            return group_id.into();
-        }
-        format!("{SEPARATOR}{}{SEPARATOR}{group_id}", tenant.name()).into()
+        strandline_metadata::group_key(tenant.name(), group_id)
     }
 
     /// Tenant and name of the group or transactional id with this key.
     pub fn split_key<'a>(&self, key: &'a str) -> (&'a str, &'a str) {
-        let marked = key.strip_prefix(SEPARATOR).and_then(|rest| rest.split_once(SEPARATOR));
-        marked.unwrap_or(("", key))
+        strandline_metadata::split_key(key)
     }
 
     /// The name of the group or transactional id with this key, if it belongs to `tenant`.

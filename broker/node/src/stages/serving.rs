@@ -197,6 +197,7 @@ fn start_broker(
     };
     let broker = Broker::start(parts, &process.supervisor);
     joined.health.add(Arc::new(broker.groups.clone()));
+    joined.health.add(Arc::clone(&broker.dead_letters) as _);
     joined.health.add(Arc::clone(&broker.tenancy) as _);
     joined.health.add(Arc::clone(&broker.manual_moves) as _);
     if process.settings.get(&TENANT_USERS) {

@@ -171,6 +171,69 @@ async fn an_acknowledged_record_does_not_come_back_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lock_of_an_ordered_group_outlasts_a_restart_of_the_only_broker() {
+    let node = Node::start(Arc::new(AllowAll), &[]).await;
+    let topic_id = node.create_topic(TOPIC, 1).await;
+    set_config(&node, "share.auto.offset.reset", "earliest").await;
+    set_config(&node, "share.ordering", "key").await;
+    produce(&node, topic_id, 1).await;
+    assert_eq!(Consumer::join(&node, topic_id).await.fetch(&[]).await.1, [(0, 0, 1)]);
+    let node = node.start_again().await;
+    produce(&node, topic_id, 1).await;
+    let mut consumer = Consumer::join(&node, topic_id).await;
+    assert!(consumer.fetch(&[]).await.1.iter().all(|acquired| *acquired == (1, 1, 1)));
+    assert_eq!(consumer.fetch(&[(0, 0, ACCEPT)]).await.0, ErrorCode::None);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetch_waits_for_one_metadata_entry_with_any_number_of_partitions() {
+    for count in [10, 100] {
+        let node = Node::start(Arc::new(AllowAll), &[]).await;
+        let topic_id = node.create_topic(TOPIC, count as usize).await;
+        set_config(&node, "share.ordering", "key").await;
+        assert_eq!(heartbeat(&node, 0).await, ErrorCode::None);
+        let mut entries = Vec::new();
+        for round in 0..4 {
+            let accepted = AcknowledgementBatch {
+                first_offset: round - 2,
+                last_offset: round - 2,
+                acknowledge_types: vec![ACCEPT],
+            };
+            let partition = |partition_index| FetchPartition {
+                partition_index,
+                acknowledgement_batches: Vec::from_iter((round > 1).then(|| accepted.clone())),
+            };
+            let request = ShareFetchRequest {
+                group_id: Some(GROUP.into()),
+                member_id: Some(MEMBER.into()),
+                share_session_epoch: round as i32,
+                max_records: count,
+                max_bytes: 1 << 20,
+                topics: vec![FetchTopic {
+                    topic_id,
+                    partitions: (0..count).map(partition).collect(),
+                }],
+                ..ShareFetchRequest::default()
+            };
+            let before = node.broker().metadata.applied_index();
+            let answer = node.ask(2, &request).await;
+            entries.push(node.broker().metadata.applied_index() - before);
+            let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+            let served = partitions
+                .filter(|it| it.acknowledge_error_code == 0 && it.acquired_records.len() == 1);
+            assert_eq!(served.count(), if round == 0 { 0 } else { count as usize }, "{answer:?}");
+            for partition in 0..count {
+                assert_eq!(node.produce_to(topic_id, partition, -1, 10_000).await, 0);
+            }
+        }
+        // The first round begins the partitions. A background job may add an entry to another one.
+        assert!(entries[1..].iter().sum::<u64>() <= 4, "{entries:?} with {count} partitions");
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_group_restarts_after_a_reset_and_a_deletion() {
     let node = Node::start(Arc::new(AllowAll), &[]).await;
     let topic_id = node.create_topic(TOPIC, 1).await;

@@ -49,6 +49,7 @@ pub async fn handle(
                         topic_id,
                         partition: partition.partition_index,
                         start_offset: partition.start_offset,
+                        runs: Vec::new(),
                     });
                     ErrorCode::None
                 }

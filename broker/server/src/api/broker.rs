@@ -6,7 +6,7 @@ use super::manual_moves::ManualMoves;
 use strandline_activity::Clients;
 use strandline_backup::{PartitionRecovery, RestorePoints};
 use strandline_coordinator::GroupCoordinator;
-use strandline_coordinator::share::{SharePartitions, ShareSessions};
+use strandline_coordinator::share::{DeadLetterService, Member, SharePartitions, ShareSessions};
 use strandline_coordinator::transaction::TransactionCoordinator;
 use strandline_coordinator::transaction::TransactionOptions;
 use strandline_coordinator::{GroupCoordinatorOptions, OffsetMemory};
@@ -88,6 +88,7 @@ pub struct Broker {
     pub transactions: TransactionCoordinator,
     /// Unfinished records of share groups, in the partitions that this broker leads.
     pub shares: Arc<SharePartitions>,
+    pub dead_letters: Arc<DeadLetterService>,
     pub(crate) share_sessions: ShareSessions,
     pub(crate) tier: Option<Arc<Tier>>,
     pub(crate) restore_points: Option<Arc<RestorePoints>>,
@@ -175,7 +176,13 @@ impl Broker {
         let (node_id, is_read_only) = (metadata.broker_id(), settings.get(&TIER_READ_ONLY));
         let (archived, offsets) =
             (metrics.share_archived_records.clone(), OffsetMemory::from_settings(&settings));
-        let shares = SharePartitions::new(metadata.clone(), Arc::clone(&clock), archived, offsets);
+        let memory = (offsets, Arc::clone(parts.memory.pool(PoolName::Queues)));
+        let shares = SharePartitions::start(
+            (metadata.clone(), Arc::clone(&clock)),
+            archived,
+            memory,
+            supervisor,
+        );
         let sessions = usize::try_from(settings.get(&GROUP_SHARE_MAX_SHARE_SESSIONS));
         let slots = usize::try_from(settings.get(&MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS));
         let broker = Arc::new(Self {
@@ -185,7 +192,8 @@ impl Broker {
             client_metrics: Arc::new(ClientMetrics::new(&settings, Arc::clone(&clock))),
             admin_port: OnceLock::new(),
             clients: Arc::default(),
-            shares: Arc::new(shares),
+            shares,
+            dead_letters: Arc::default(),
             share_sessions: ShareSessions::new(sessions.unwrap_or(1)),
             fetch_sessions: FetchSessions::new(slots.unwrap_or(0)),
             producer_ids: ProducerIds::default(),
@@ -303,7 +311,10 @@ impl Broker {
     /// Records that a share consumer had on a connection that has ended go to others.
     pub fn disconnected(&self, connection_id: u64) {
         for ((group, member_id), partitions) in self.share_sessions.disconnect(connection_id) {
-            self.shares.release(&group, &member_id, &partitions);
+            // If this broker has ended the connection, the consumer still works on its records.
+            if !self.stopping.is_cancelled() {
+                self.shares.release(&group, Member::new(&member_id), &partitions);
+            }
         }
     }
 

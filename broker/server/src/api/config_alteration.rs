@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use strandline_coordinator::share::check_dead_letter_topic;
 use strandline_metadata::protection::{PROTECTION, is_protected};
 use strandline_metadata::records::{ConfigChange, SetConfigs};
 use strandline_metadata::{Command, Topic, Topology, level};
@@ -13,6 +14,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_security::{DEFAULT_MIN_ISR, Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::broker_settings::MIN_INSYNC_REPLICAS;
 use strandline_settings::change::{self, Change, ChangeError};
+use strandline_settings::group_settings::GROUP_DEAD_LETTER_TOPIC;
 use strandline_settings::own_settings::BROKER_HELD;
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME, REMOTE_STORAGE_ENABLE};
@@ -243,6 +245,7 @@ impl Target<'_> {
                 .map_err(|refused| ApiError::new(ErrorCode::InvalidConfig, refused.0))?;
         }
         super::leader_zones::check(self.topology, &before, &after)?;
+        check_dead_letters(self.settings, &before, &after)?;
         Ok((before, after))
     }
 
@@ -349,4 +352,19 @@ fn difference(before: &Stored, after: &Stored) -> Vec<ConfigChange> {
         },
     );
     removed.chain(set).collect()
+}
+
+/// Refuses a new name of a dead-letter topic that can never work.
+fn check_dead_letters(
+    settings: &Settings,
+    before: &Stored,
+    after: &Stored,
+) -> Result<(), ApiError> {
+    let key = GROUP_DEAD_LETTER_TOPIC.name;
+    let name = after.get(key).filter(|name| before.get(key) != Some(name)).map(|name| name.trim());
+    let checked =
+        name.filter(|name| !name.is_empty()).map(|name| check_dead_letter_topic(settings, name));
+    checked
+        .unwrap_or(Ok(()))
+        .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, format!("{key}: {error}")))
 }

@@ -53,6 +53,7 @@ async fn delete(
                 topic_id: tp.topic_id,
                 partition: tp.partition,
                 start_offset: -1,
+                runs: Vec::new(),
             })
             .collect();
         let (error, message) = match found {

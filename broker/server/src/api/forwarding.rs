@@ -85,7 +85,7 @@ impl Forwarding {
             }),
         };
         if !broker.is_read_only {
-            writer.start(supervisor);
+            broker.dead_letters.start(writer, supervisor);
         }
     }
 

@@ -46,7 +46,10 @@ pub async fn handle(
             partitions.push((tp, batches.collect()));
         }
     }
-    let results = consumer.acknowledge(broker, context, partitions, request.is_renew_ack).await;
+    let (mut changes, renews) = (broker.shares.changes(), request.is_renew_ack);
+    let mut results =
+        consumer.acknowledge((broker, context), &mut changes, partitions, renews).await;
+    results.extend(changes.store().await);
     if opened.is_final {
         consumer.release(broker, &opened.partitions);
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strandline_coordinator::share::{
-    AcknowledgedBatch, Acknowledgement, ShareLimits, ShareSettings,
+    AcknowledgedBatch, Acknowledgement, Member, ShareChanges, ShareLimits, ShareSettings,
 };
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
@@ -25,6 +25,7 @@ pub(super) struct ShareConsumer {
     pub(super) group: StrBytes,
     group_id: StrBytes,
     pub(super) member_id: StrBytes,
+    pub(super) member: Member,
     pub(super) settings: ShareSettings,
 }
 
@@ -48,7 +49,7 @@ impl ShareConsumer {
         let topology = broker.metadata.topology();
         let tenant = context.tenant.name();
         let settings = ShareSettings::new(&broker.settings, &topology, tenant, &group_id);
-        Ok(Self { group, group_id, member_id, settings })
+        Ok(Self { group, group_id, member: Member::new(&member_id), member_id, settings })
     }
 
     /// The limits as they are now: they can change while a fetch waits.
@@ -58,31 +59,30 @@ impl ShareConsumer {
     }
 
     pub(super) fn lock_ms(&self) -> i32 {
-        i32::try_from(self.settings.lock.as_millis()).unwrap_or(i32::MAX)
+        i32::try_from(self.settings.limits.lock.as_millis()).unwrap_or(i32::MAX)
     }
 
-    /// Applies acknowledgements; the partitions do not wait for each other. `renews` is whether the request may extend
-    /// locks.
+    /// Applies acknowledgements as part of `changes`. `renews` is whether the request may extend locks.
     pub(super) async fn acknowledge(
         &self,
-        broker: &Arc<Broker>,
-        context: &RequestContext,
+        (broker, context): (&Arc<Broker>, &RequestContext),
+        changes: &mut ShareChanges,
         partitions: Vec<(TopicPartition, Vec<Acknowledged>)>,
         renews: bool,
     ) -> BTreeMap<TopicPartition, ErrorCode> {
-        let each = partitions.into_iter().map(|(partition, batches)| async move {
-            let result = self.acknowledge_one(broker, context, partition, &batches, renews).await;
-            (partition, result.err().unwrap_or(ErrorCode::None))
-        });
-        futures::future::join_all(each).await.into_iter().collect()
+        let mut errors = BTreeMap::new();
+        for (tp, batches) in partitions {
+            let result = self.acknowledge_one((broker, context), changes, (tp, &batches), renews);
+            errors.insert(tp, result.await.err().unwrap_or(ErrorCode::None));
+        }
+        errors
     }
 
     async fn acknowledge_one(
         &self,
-        broker: &Arc<Broker>,
-        context: &RequestContext,
-        tp: TopicPartition,
-        batches: &[Acknowledged],
+        (broker, context): (&Arc<Broker>, &RequestContext),
+        changes: &mut ShareChanges,
+        (tp, batches): (TopicPartition, &[Acknowledged]),
         renews: bool,
     ) -> Result<(), ErrorCode> {
         let find = || TopicRef::Id(tp.topic_id).resolve(broker, context, Operation::Read);
@@ -92,11 +92,7 @@ impl ShareConsumer {
         let partition = broker.leading(&tp)?;
         let opened = broker.shares.open(&self.group, &partition, self.settings.limits)?;
         let shared = opened.ok_or(ErrorCode::InvalidRecordState)?;
-        let until = broker.clock.monotonic() + self.settings.lock;
-        let changed = broker
-            .shares
-            .change(&shared, |machine| machine.acknowledge(&self.member_id, &batches, until));
-        changed.await?
+        changes.apply(&shared, |machine| machine.acknowledge(self.member, &batches))
     }
 
     fn check(
@@ -120,6 +116,6 @@ impl ShareConsumer {
 
     /// Gives back everything that the consumer has in these partitions.
     pub(super) fn release(&self, broker: &Broker, partitions: &[TopicPartition]) {
-        broker.shares.release(&self.group, &self.member_id, partitions);
+        broker.shares.release(&self.group, self.member, partitions);
     }
 }

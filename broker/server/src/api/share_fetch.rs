@@ -4,13 +4,14 @@
 mod batches;
 mod keys;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use strandline_coordinator::share::{
-    AcquireLimit, Acquired, AutoOffsetReset, LeaderSharePartition, Opened, SharePartition,
+    AcquireLimit, Acquired, AutoOffsetReset, LeaderSharePartition, Opened, ShareChanges,
+    SharePartition,
 };
 use strandline_protocol::codec::Records;
 use strandline_protocol::messages::fetch_response::PartitionData as ReadData;
@@ -46,6 +47,9 @@ const RECORD_LIMIT: i8 = 1;
 /// Bytes that are read for each record of `MaxRecords`, at most; larger records come one by one.
 const BYTES_PER_RECORD: usize = 4096;
 
+/// A fetch that delays its member's acknowledgement waits for this part of the time that the member has had its records.
+const AWAITED_FRACTION: u32 = 4;
+
 /// Results by partition.
 type Results = BTreeMap<TopicPartition, PartitionData>;
 
@@ -79,7 +83,9 @@ pub async fn handle(
     let limited = broker.quotas.charge(CONSUMER_BYTE_RATE, context.quota_client());
     let bytes_max = limited.map(|charge| broker.quotas.response_bytes_max(charge));
     let bytes_max = within_plan(context, bytes_max);
-    let mut results = acknowledge(broker, context, &consumer, &mut request).await;
+    let mut changes = broker.shares.changes();
+    let mut results = acknowledge((broker, context), &consumer, &mut changes, &mut request).await;
+    let acknowledged: BTreeSet<_> = results.keys().copied().collect();
     if opened.is_final {
         consumer.release(broker, &opened.partitions);
     } else if !request.is_renew_ack && bytes_max != Some(0) {
@@ -88,8 +94,19 @@ pub async fn handle(
         let max_bytes = max_bytes.min(bytes_max.unwrap_or(usize::MAX));
         let (consumer, request) = (&consumer, &request);
         let fetch = Fetch { broker, context, consumer, request, max_bytes, deadline };
-        fetch.run(opened.partitions, &mut results).await;
+        fetch.run(opened.partitions, &mut changes, &mut results).await;
     }
+    for (tp, error) in changes.store().await {
+        let mut data = PartitionData::default();
+        fail(&mut data, &tp, error);
+        if acknowledged.contains(&tp) {
+            data.acknowledge_error_code = data.error_code;
+            data.acknowledge_error_message.clone_from(&data.error_message);
+        }
+        results.insert(tp, data);
+    }
+    let is_served = |tp: &_| results.get(tp).is_some_and(|it| !it.acquired_records.is_empty());
+    broker.share_sessions.served((&consumer.group, &consumer.member_id), is_served);
     let bytes: usize = results.values().map(|result| result.records.len()).sum();
     broker.metrics.zones.share_consumers.inc_by(bytes as u64);
     if let Some(account) = context.rated_account() {
@@ -139,9 +156,9 @@ fn open(
 }
 
 async fn acknowledge(
-    broker: &Arc<Broker>,
-    context: &RequestContext,
+    at: (&Arc<Broker>, &RequestContext),
     consumer: &ShareConsumer,
+    changes: &mut ShareChanges,
     request: &mut ShareFetchRequest,
 ) -> Results {
     let mut partitions = Vec::new();
@@ -156,7 +173,7 @@ async fn acknowledge(
             }
         }
     }
-    let errors = consumer.acknowledge(broker, context, partitions, request.is_renew_ack).await;
+    let errors = consumer.acknowledge(at, changes, partitions, request.is_renew_ack).await;
     let result = |(tp, error): (TopicPartition, ErrorCode)| {
         let data = PartitionData {
             partition_index: tp.partition,
@@ -191,7 +208,12 @@ enum Read {
 
 impl Fetch<'_> {
     /// Adds records or errors to `results`; waits until there is anything.
-    async fn run(&self, partitions: Vec<TopicPartition>, results: &mut Results) {
+    async fn run(
+        &self,
+        partitions: Vec<TopicPartition>,
+        changes: &mut ShareChanges,
+        results: &mut Results,
+    ) {
         let mut shares = Vec::with_capacity(partitions.len());
         let opened = join_all(partitions.iter().map(|tp| self.open(tp))).await;
         for (tp, opened) in partitions.into_iter().zip(opened) {
@@ -201,26 +223,35 @@ impl Fetch<'_> {
             }
         }
         // Errors and results of acknowledgements do not wait for records.
-        let is_done = !results.is_empty();
+        let (is_done, mut deadline) = (!results.is_empty(), self.deadline);
         loop {
             // Registered before the check, so that no change in between is missed.
             let wait = Arc::new(DelayedFetch::default());
             let lock_ends =
                 shares.iter().filter_map(|(_, shared)| shared.wake_on_change(&wait)).min();
             let is_last =
-                is_done || Instant::now() >= self.deadline || self.broker.stopping.is_cancelled();
-            let read = self.read(&shares, is_last, results).await;
+                is_done || Instant::now() >= deadline || self.broker.stopping.is_cancelled();
+            let read = self.read(&shares, is_last, changes, results).await;
             if read == Read::Records || is_last {
                 return;
             }
             if read == Read::Taken {
+                // Records that were skipped are stored now, because the fetch may wait long.
+                *changes = self.broker.shares.changes();
                 // There may be more.
                 tokio::task::yield_now().await;
                 continue;
             }
+            // A session has one request at a time, so a client that fetches ahead cannot acknowledge meanwhile.
+            let awaited = |(_, shared): &(_, Arc<LeaderSharePartition>)| {
+                shared.awaited_for(self.consumer.member)
+            };
+            if let Some(held) = shares.iter().filter_map(awaited).min() {
+                deadline = deadline.min(Instant::now() + held / AWAITED_FRACTION);
+            }
             let now = self.broker.clock.monotonic();
             let until = lock_ends.map(|at| Instant::now() + at.saturating_sub(now));
-            let until = until.map_or(self.deadline, |until| until.min(self.deadline));
+            let until = until.map_or(deadline, |until| until.min(deadline));
             tokio::select! {
                 () = wait.woken() => {}
                 () = tokio::time::sleep_until(until) => {}
@@ -269,13 +300,19 @@ impl Fetch<'_> {
         &self,
         shares: &[(TopicPartition, Arc<LeaderSharePartition>)],
         is_last: bool,
+        changes: &mut ShareChanges,
         results: &mut Results,
     ) -> Read {
         let limits = self.limits();
         let (mut read_from, mut entries) = (Vec::new(), Vec::new());
         let share_limits = self.consumer.current_limits(self.broker, self.context);
         for (tp, shared) in shares {
-            if let Some(offset) = self.broker.shares.fetch_offset(shared, share_limits) {
+            let next = |machine: &mut SharePartition| {
+                machine.set_limits(share_limits);
+                machine.note_reader(self.consumer.member);
+                machine.fetch_offset(Some(self.consumer.member))
+            };
+            if let Some(offset) = self.broker.shares.look(shared, next) {
                 read_from.push((*tp, shared, offset));
                 entries.push(entry(*tp, shared, offset, self.request.max_bytes));
             }
@@ -300,7 +337,7 @@ impl Fetch<'_> {
                     continue;
                 }
             }
-            match self.acquire(shared, offset, data, left).await {
+            match self.acquire(changes, shared, (offset, data), left).await {
                 Ok((acquired, _)) if acquired.is_empty() => {
                     if outcome == Read::Nothing {
                         outcome = Read::Taken;
@@ -341,24 +378,21 @@ impl Fetch<'_> {
     /// Locks up to `count` of the records that were read from `offset` on, and returns their batches.
     async fn acquire(
         &self,
+        changes: &mut ShareChanges,
         shared: &Arc<LeaderSharePartition>,
-        offset: i64,
-        data: ReadData,
+        (offset, data): (i64, ReadData),
         count: i64,
     ) -> Result<(Vec<Acquired>, Records), ErrorCode> {
         let (records, aborted) = (data.records.unwrap_or_default(), data.aborted_transactions);
         let batches = batches(offset, &records, &aborted.unwrap_or_default());
         let decoder = Decoder { broker: self.broker, context: self.context, records: &records };
         let batches = decoder.with_keys(batches, shared.wanted_keys()).await?;
-        let until = self.broker.clock.monotonic() + self.consumer.settings.lock;
         let is_exact = self.request.share_acquire_mode == RECORD_LIMIT;
         let amount = AcquireLimit { records: count, is_exact };
-        let member_id = self.consumer.member_id.detached();
-        let shares = &self.broker.shares;
         let acquire = |machine: &mut SharePartition| {
-            (machine.acquire(&member_id, until, &batches, amount), machine.is_ordered())
+            (machine.acquire(self.consumer.member, &batches, amount), machine.is_ordered())
         };
-        let (acquired, is_ordered) = shares.change(shared, acquire).await?;
+        let (acquired, is_ordered) = changes.apply(shared, acquire);
         let records = if is_ordered {
             decoder.only(&acquired, &batches).await
         } else {

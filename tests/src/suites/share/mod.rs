@@ -3,6 +3,7 @@
 
 mod dead_letters;
 mod key_order;
+mod memory;
 mod queue;
 mod tools;
 
@@ -65,6 +66,7 @@ fn run(run: &mut Run) -> Result<()> {
         run.check("the dead-letter queue has what was rejected", checked);
     }
     key_order::check(run, count)?;
+    run.check("1,000 ordered queues stay within the memory", memory::check(run));
     Ok(())
 }
 

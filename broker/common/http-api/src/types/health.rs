@@ -52,6 +52,8 @@ choices! {
         Table = "table",
         /// An Iceberg table may differ from its source.
         TableDiffers = "table_differs",
+        /// A share group cannot write its dead letters.
+        Queue = "queue",
         /// An erasure is blocked or overdue.
         Erasure = "erasure",
         /// A tenant is close to a limit, or is refused writes or connections by one.

@@ -8,40 +8,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use strandline_client::{Client, ClientError};
 use strandline_metadata::Metadata;
-use strandline_metrics::topic_label;
+use strandline_metadata::records::ShareRun;
 use strandline_protocol::clock::Clock;
+use strandline_protocol::codec::StrBytes;
 use strandline_protocol::messages::CreateTopicsRequest;
 use strandline_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_replica::Partitions;
-use strandline_security::{Namespace, Tenant};
+use strandline_security::{Namespace, Tenant, check_topic_name};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::{
     ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE, ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX,
 };
-use strandline_settings::group_settings::GROUP_DEAD_LETTER_TOPIC;
 use strandline_settings::topic_settings::{
     CLEANUP_POLICY, ERRORS_DEADLETTERQUEUE_GROUP_ENABLE as IS_QUEUE,
 };
-use strandline_supervisor::{Job, JobSpec, Phase, Supervisor};
 
 use super::dead_letter::{DeadLetter, Origin, batch};
 use super::{DeadRecords, SharePartitions, ShareSettings};
-use crate::options::GROUP_RESOURCE;
-
-const JOB: JobSpec = JobSpec {
-    phase: Phase::Clients,
-    ..JobSpec::new("dead_letters", "Records that share groups have given up stay unfinished.")
-};
-
-/// Polling interval while a group has a dead-letter queue: locks expire and leaders change without
-/// a request.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Bytes that are read at once.
 const READ_BYTES: i32 = 1 << 20;
@@ -63,79 +50,36 @@ pub struct DeadLetterWriter {
 }
 
 impl DeadLetterWriter {
-    /// Runs until the supervisor stops it. No timer runs while no group has a queue.
-    pub fn start(self, supervisor: &Supervisor) {
-        supervisor.spawn_job(JOB, |job| self.run(job));
-    }
-
-    async fn run(self, job: Job) {
-        let (mut changes, mut warned) = (self.metadata.watch(), None);
-        loop {
-            let topology = self.metadata.topology();
-            let groups = topology.resources_with(GROUP_RESOURCE, GROUP_DEAD_LETTER_TOPIC.name);
-            let groups: Vec<_> =
-                groups.map(|(tenant, id)| (Tenant::new(tenant), id.clone())).collect();
-            drop(topology);
-            let written =
-                join_all(groups.iter().map(|(tenant, id)| self.write_group(tenant, id))).await;
-            let mut has_failed = false;
-            let is_due = warned.is_none_or(|at| self.clock.monotonic() >= at + WARNING_INTERVAL);
-            for ((tenant, group), error) in
-                groups.iter().zip(written).filter_map(|(g, w)| Some((g, w.err()?)))
-            {
-                has_failed = true;
-                job.failed(format!("group {}: {error:#}", topic_label(tenant.name(), group)));
-                if is_due {
-                    warned = Some(self.clock.monotonic());
-                    tracing::warn!(tenant = tenant.name(), %group,
-                        "cannot write records to the dead-letter queue yet: {error:#}");
-                }
-            }
-            if !has_failed {
-                job.succeeded();
-            }
-            tokio::select! {
-                _ = changes.changed(), if groups.is_empty() => {}
-                () = self.shares.abandoned.notified(), if !groups.is_empty() && !has_failed => {}
-                () = tokio::time::sleep(POLL_INTERVAL), if !groups.is_empty() => {}
-            }
-        }
-    }
-
-    async fn write_group(&self, tenant: &Tenant, group_id: &str) -> Result<()> {
-        let topology = self.metadata.topology();
-        let settings = ShareSettings::new(&self.settings, &topology, tenant.name(), group_id);
-        let key = Namespace.group_key(tenant, group_id).as_ref().into();
-        let mut outcome = Ok(());
-        for (tp, _) in
-            self.metadata.tables().share_partitions(&Namespace.group_key(tenant, group_id))
-        {
+    /// Writes what a group has abandoned in the partitions that this broker leads.
+    pub(super) async fn write_group(&self, key: &StrBytes) -> Result<()> {
+        let (topology, (tenant, group_id)) = (self.metadata.topology(), Namespace.split_key(key));
+        let settings = ShareSettings::new(&self.settings, &topology, tenant, group_id);
+        let (tenant, mut outcome) = (&Tenant::new(tenant), Ok(()));
+        // A record in its last delivery is abandoned when its lock ends.
+        let may_be_dead =
+            |run: &ShareRun| run.failure != 0 || run.deliveries >= settings.limits.deliveries;
+        let stored = self.metadata.tables().share_partitions(key);
+        for (tp, _) in stored.into_iter().filter(|(_, state)| state.runs.iter().any(may_be_dead)) {
             let Some((partition, topic)) =
                 self.partitions.get(&tp).zip(topology.topic(&tp.topic_id))
             else {
                 continue;
             };
             // Another broker leads it, or the group is gone.
-            let Ok(Some(shared)) = self.shares.open(&key, &partition, settings.limits) else {
+            let Ok(Some(shared)) = self.shares.open(key, &partition, settings.limits) else {
                 continue;
             };
-            let dead = self
-                .shares
-                .change(&shared, |machine| machine.dead_records())
-                .await
-                .unwrap_or_default();
-            if dead.is_empty() {
+            let mut changes = self.shares.changes();
+            let dead = changes.apply(&shared, |machine| machine.dead_records());
+            if dead.is_empty() || !changes.store().await.is_empty() {
                 continue;
             }
             let origin = Origin { group: group_id, topic: &topic.name, partition: tp.partition };
             let mut written = Vec::new();
             let result = self.write(tenant, &settings, (&origin, tp), &dead, &mut written).await;
             // If this fails, the next leader writes them again.
-            let _ = self.shares.change(&shared, |machine| machine.finish_dead(&written)).await;
-            let is_unavailable =
-                |error: &anyhow::Error| error.downcast_ref().is_some_and(ClientError::is_retriable);
-            // Other groups wait for this one: it does not try each partition against a broker that
-            // is unavailable.
+            changes.apply(&shared, |machine| machine.finish_dead(&written));
+            // Each partition would wait for the same broker.
             if result.as_ref().is_err_and(is_unavailable) {
                 return result;
             }
@@ -188,12 +132,7 @@ impl DeadLetterWriter {
 
     /// The partitions of a topic that may be a dead-letter queue.
     async fn prepare_queue(&self, client: &Client, tenant: &Tenant, name: &str) -> Result<i32> {
-        let prefix = self.settings.get(&ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
-        ensure!(
-            name.starts_with(&prefix),
-            "`{name}` does not begin with `{prefix}` ({})",
-            ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX.name
-        );
+        check_dead_letter_topic(&self.settings, name)?;
         let find = || self.metadata.topology().topic_by_name(tenant.name(), name).cloned();
         if find().is_none() && self.settings.get(&ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE)
         {
@@ -261,6 +200,25 @@ impl DeadLetterWriter {
         }
         Ok(())
     }
+}
+
+/// Checks the name of a dead-letter topic.
+///
+/// # Errors
+/// No topic of that name can get dead letters.
+pub fn check_dead_letter_topic(settings: &Settings, name: &str) -> Result<()> {
+    let prefix = settings.get(&ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
+    ensure!(
+        name.starts_with(&prefix),
+        "`{name}` does not begin with `{prefix}` ({})",
+        ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX.name
+    );
+    check_topic_name(name).map_err(anyhow::Error::msg)
+}
+
+/// Whether a broker or partition is the cause, and not the setup of the queue.
+pub(super) fn is_unavailable(error: &anyhow::Error) -> bool {
+    error.downcast_ref().is_some_and(ClientError::is_retriable)
 }
 
 /// Reads once from `first` on, and copies the records that have letters. Returns the offset up to

@@ -45,7 +45,7 @@ impl ShareSessions {
         Self { sessions: Mutex::default(), max }
     }
 
-    /// Checks the epoch of a ShareFetch request and applies its changes. Partitions take turns in being first.
+    /// Checks the epoch of a ShareFetch request and applies its changes.
     ///
     /// # Errors
     /// SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH, SHARE_SESSION_LIMIT_REACHED, or INVALID_REQUEST for too
@@ -87,10 +87,20 @@ impl ShareSessions {
             sessions.remove(&key);
             return Err(ErrorCode::InvalidRequest);
         }
-        if !session.partitions.is_empty() {
-            session.partitions.rotate_left(1);
-        }
         Ok(Opened { partitions: session.partitions.clone(), is_final: false })
+    }
+
+    /// Lets all other partitions go before those from which a consumer has got records.
+    pub fn served(
+        &self,
+        consumer: (&StrBytes, &StrBytes),
+        is_served: impl Fn(&TopicPartition) -> bool,
+    ) {
+        if let Some(session) =
+            self.sessions.lock().get_mut(&(consumer.0.clone(), consumer.1.clone()))
+        {
+            session.partitions.sort_by_cached_key(is_served);
+        }
     }
 
     /// A tenant may have as many sessions as remain free.

@@ -6,16 +6,13 @@
 //!   ---------+------+----------+-----------+----------------> offsets
 //! ```
 //!
-//! **Durability.** The record in the metadata holds the start offset, the finished records after
-//! it, and delivery counts of two or more. It also holds an offset below which records count as
-//! delivered once. That offset is advanced ahead of the actual deliveries, so first deliveries need
-//! no write. A delivery is therefore counted before it happens: a new leader never delivers a
-//! record more often than the limit, but a leader crash can cost a record one of its delivery
-//! attempts. An ordered group stores every delivery, so its waiting records lose no attempt.
+//! **Durability.** Every delivery is stored before it happens, so each leader has the exact counts.
+//! [`stored`] says what else the next leader gets. All times count from 1970.
 //!
 //! **Redeliveries.** One record may make its consumers fail, so that they release other records
 //! along with it. From half of the delivery limit onwards, fewer records are delivered together
-//! each time, and on the last attempt each is delivered alone.
+//! each time, and on the last attempt each is delivered alone. A consumer may also fail by itself:
+//! see [`members`].
 //!
 //! **Dead letters.** With a dead-letter queue, an abandoned record is not finished until it is in
 //! the queue.
@@ -24,24 +21,20 @@
 
 mod invariants;
 mod key_order;
+mod members;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use strandline_metadata::records::{SharePartitionRecord, ShareRun};
-use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, situation};
 
 pub use self::key_order::{Hold, RecordKey};
+pub use self::members::Member;
+use self::members::RecentMembers;
 use super::acknowledged_batch::AcknowledgedBatch;
 use super::acknowledgement::Acknowledgement;
-
-/// How far the offset of counted deliveries runs ahead.
-const COUNTED_AHEAD: i64 = 1000;
-
-/// `ShareRun::deliveries` of finished records.
-const DONE: i16 = -1;
 
 /// Limits of a share partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +43,8 @@ pub struct ShareLimits {
     pub deliveries: i16,
     /// Records between start and end (`share.partition.max.record.locks`).
     pub records: i64,
+    /// How long a consumer has a record before another one gets it (`share.record.lock.duration.ms`).
+    pub lock: Duration,
     /// How long a released record waits (`share.release.delay.ms`).
     pub release_delay: Duration,
     /// That delay doubles with each delivery until it is this long (`share.release.delay.max.ms`).
@@ -90,6 +85,10 @@ struct Run {
     end: i64,
     state: State,
     deliveries: i16,
+    /// Who has them, or has had them last.
+    member: Option<Member>,
+    /// When the lock or the delay ends. Available records are kept from their `member` until then.
+    until: Duration,
     key: RecordKey,
     /// In an ordered group, whether it waits for no earlier record.
     has_turn: bool,
@@ -97,19 +96,21 @@ struct Run {
 
 impl Run {
     fn new(end: i64, state: State, deliveries: i16) -> Self {
-        Self { end, state, deliveries, key: RecordKey::Unread, has_turn: false }
+        let (member, until) = (None, Duration::ZERO);
+        Self { end, state, deliveries, member, until, key: RecordKey::Unread, has_turn: false }
+    }
+
+    fn is_held_by(&self, member: Member) -> bool {
+        self.state == State::Acquired && self.member == Some(member)
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Available,
-    Acquired {
-        member_id: StrBytes,
-        until: Duration,
-    },
-    /// Released, and available from then on. A new leader does not wait for that.
-    Delayed(Duration),
+    Acquired,
+    /// Released, and not available yet.
+    Delayed,
     /// Abandoned, and not in the dead-letter queue yet.
     Dead(Failure),
     /// Acknowledged, rejected, abandoned, or never there.
@@ -177,10 +178,9 @@ pub struct SharePartition {
     now: Duration,
     /// The log has no records below.
     log_start: i64,
-    /// Records below were perhaps delivered by a former leader.
-    counted_before: i64,
-    /// Records below count as delivered once if this leader dies.
-    counted: i64,
+    /// The offsets from `start` on for which there is memory.
+    affordable: i64,
+    recent: RecentMembers,
     /// Whether the record in the metadata is older.
     is_changed: bool,
     /// Records that were abandoned since the last call of [`Self::take_archived`].
@@ -188,65 +188,6 @@ pub struct SharePartition {
 }
 
 impl SharePartition {
-    /// Continues from the record in the metadata.
-    pub fn from_record(record: &SharePartitionRecord, limits: ShareLimits) -> Self {
-        let start = record.start_offset;
-        let mut partition = Self {
-            limits,
-            epoch: record.epoch,
-            start,
-            start_since: None,
-            runs: BTreeMap::new(),
-            end: start,
-            now: Duration::ZERO,
-            log_start: 0,
-            counted_before: record.counted_offset,
-            counted: record.counted_offset,
-            is_changed: false,
-            archived: 0,
-        };
-        for run in &record.runs {
-            let state = match (run.deliveries, run.failure) {
-                (DONE, _) => State::Done,
-                (_, 0) => State::Available,
-                (_, 1) => State::Dead(Failure::Rejected),
-                _ => State::Dead(Failure::DeliveryLimit),
-            };
-            let end = partition.end + i64::from(run.count);
-            partition.push(Run::new(end, state, run.deliveries.max(0)));
-        }
-        partition.abandon_exhausted();
-        partition
-    }
-
-    pub fn to_record(&self) -> SharePartitionRecord {
-        let mut runs: Vec<ShareRun> = Vec::new();
-        for (first, run) in &self.runs {
-            let counted = i16::from(*first < self.counted);
-            let deliveries =
-                if run.state == State::Done { DONE } else { run.deliveries.max(counted) };
-            let failure = if let State::Dead(failure) = run.state { failure as i8 } else { 0 };
-            let same = runs.pop_if(|last| (last.deliveries, last.failure) == (deliveries, failure));
-            let mut left = run.end - first + same.map_or(0, |last| i64::from(last.count));
-            // A gap in a compacted or linked log can have more offsets than a stored run.
-            while left > 0 {
-                let count = i32::try_from(left).unwrap_or(i32::MAX);
-                runs.push(ShareRun { count, deliveries, failure });
-                left -= i64::from(count);
-            }
-        }
-        // The counted offset covers them.
-        let implied = i16::from(self.end <= self.counted);
-        runs.pop_if(|last| (last.deliveries, last.failure) == (implied, 0));
-        SharePartitionRecord {
-            epoch: self.epoch,
-            start_offset: self.start,
-            counted_offset: self.counted,
-            runs,
-            ..SharePartitionRecord::default()
-        }
-    }
-
     /// Whether the record in the metadata is older. Resets the answer.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.is_changed)
@@ -259,6 +200,7 @@ impl SharePartition {
 
     pub fn set_limits(&mut self, limits: ShareLimits) {
         if self.limits != limits {
+            self.is_changed |= self.limits.is_ordered != limits.is_ordered;
             self.limits = limits;
             self.abandon_exhausted();
         }
@@ -267,7 +209,7 @@ impl SharePartition {
     /// Archives records that have reached the limit: under a former leader, or before the limit fell.
     fn abandon_exhausted(&mut self) {
         let is_over = |run: &Run| {
-            matches!(run.state, State::Available | State::Delayed(_))
+            matches!(run.state, State::Available | State::Delayed)
                 && run.deliveries >= self.limits.deliveries
         };
         let over = self.runs.iter().filter(|(_, run)| is_over(run));
@@ -311,47 +253,70 @@ impl SharePartition {
         self.start
     }
 
-    /// When the next lock or delay ends.
+    /// When the next record becomes available to a member, without a request.
     pub fn next_deadline(&self) -> Option<Duration> {
-        let until = |run: &Run| match run.state {
-            State::Acquired { until, .. } | State::Delayed(until) => Some(until),
-            _ => None,
+        let is_timed = |run: &&Run| match run.state {
+            State::Acquired | State::Delayed => true,
+            State::Available => run.member.is_some(),
+            State::Dead(_) | State::Done => false,
         };
-        self.runs.values().filter_map(until).min()
+        self.runs.values().filter(is_timed).map(|run| run.until).min()
     }
 
-    /// Where to read next; `None` while the group holds as many records as it may.
-    pub fn fetch_offset(&self) -> Option<i64> {
-        let next = self.runs.iter().find(|(_, run)| self.is_to_read(run)).map(|(first, _)| *first);
-        next.or_else(|| (self.end < self.window_end()).then_some(self.end))
+    /// Where to read next for a member; `None` while the group holds as many records as it may.
+    pub fn fetch_offset(&self, member: Option<Member>) -> Option<i64> {
+        let next = self.window().find(|(_, run)| self.is_to_read(run, member));
+        next.map(|(first, _)| *first).or_else(|| (self.end < self.window_end()).then_some(self.end))
     }
 
-    fn is_to_read(&self, run: &Run) -> bool {
-        self.is_deliverable(run) || (self.limits.is_ordered && run.lacks_key())
+    fn is_to_read(&self, run: &Run, member: Option<Member>) -> bool {
+        self.is_deliverable(run, member) || (self.limits.is_ordered && run.lacks_key())
     }
 
-    fn is_deliverable(&self, run: &Run) -> bool {
-        run.state == State::Available && (run.has_turn || !self.limits.is_ordered)
+    fn is_deliverable(&self, run: &Run, member: Option<Member>) -> bool {
+        run.state == State::Available
+            && (run.has_turn || !self.limits.is_ordered)
+            && (member.is_none() || run.member != member)
     }
 
+    /// Makes the window smaller than its limit, for lack of memory.
+    pub fn set_affordable(&mut self, records: i64) {
+        self.affordable = records;
+    }
+
+    /// The number of runs that there can be until more records are read.
+    pub fn runs_max(&self) -> usize {
+        let span = self.end.min(self.window_end()) - self.start;
+        usize::try_from(span).unwrap_or_default().max(self.runs.len())
+    }
+
+    /// Nothing is read or delivered from there on.
     fn window_end(&self) -> i64 {
-        self.start.saturating_add(self.limits.records)
+        self.start.saturating_add(self.limits.records.min(self.affordable))
     }
 
-    /// Releases records whose lock has ended, and skips those that the log no longer has.
+    fn window(&self) -> impl Iterator<Item = (&i64, &Run)> {
+        self.runs.range(..self.window_end())
+    }
+
+    /// Ends the locks and delays whose time has come, and skips the records that the log no longer has.
     pub fn expire(&mut self, now: Duration, log_start: i64) {
-        if self.release_where(|_, until| until <= now) {
+        (self.now, self.log_start) = (now, log_start);
+        if self.release_where(|run| run.state == State::Acquired && run.until <= now) {
             situation::reached("a lock of a shared record expires");
         }
-        (self.now, self.log_start) = (now, log_start);
         if !self.runs.is_empty() {
             self.start_since.get_or_insert(now);
         }
         for run in self.runs.values_mut() {
-            if let State::Delayed(until) = run.state {
-                // The delay may have become shorter.
-                let until = until.min(now + self.limits.delay_after(run.deliveries));
-                run.state = if until <= now { State::Available } else { State::Delayed(until) };
+            if run.state == State::Delayed {
+                // The delay may have become shorter, or come from a clock that is ahead.
+                run.until = run.until.min(now + self.limits.delay_after(run.deliveries));
+                if run.until <= now {
+                    self.recent.offer(run, now, self.limits.lock);
+                }
+            } else if run.state == State::Available && run.until <= now {
+                run.member = None;
             }
         }
         if log_start > self.start {
@@ -375,8 +340,7 @@ impl SharePartition {
     /// left out; whole batches are taken until there are enough records.
     pub fn acquire(
         &mut self,
-        member_id: &StrBytes,
-        until: Duration,
+        member: Member,
         batches: &[ShareBatch],
         amount: AcquireLimit,
     ) -> Vec<Acquired> {
@@ -389,13 +353,13 @@ impl SharePartition {
             if left <= 0 {
                 break;
             }
-            self.add(batch);
+            let offsets = self.add(batch);
             // Compaction may have removed a record since its key was read.
             if batch.is_hidden || (self.limits.is_ordered && batch.key == RecordKey::Unread) {
                 continue;
             }
             let is_alone = batch.key == RecordKey::Unreadable;
-            while let Some((first, available)) = self.next_available(batch) {
+            while let Some((first, available)) = self.next_available(offsets.clone(), member) {
                 let allowed = self.allowed(available, acquired.is_empty());
                 let allowed = if is_alone { allowed.min(1) } else { allowed };
                 let count = if amount.is_exact { allowed.min(left) } else { allowed };
@@ -407,10 +371,10 @@ impl SharePartition {
                     break;
                 };
                 run.deliveries += 1;
-                run.state = State::Acquired { member_id: member_id.clone(), until };
-                // A repeated delivery is counted before it happens. In an ordered group, the write
-                // also keeps a deposed leader from delivering what its successor has gone past.
-                self.is_changed |= run.deliveries > 1 || self.limits.is_ordered;
+                (run.state, run.member) = (State::Acquired, Some(member));
+                run.until = self.now + self.limits.lock;
+                // The write also keeps a deposed leader from delivering what its successor has gone past.
+                self.is_changed = true;
                 let (last_offset, deliveries) = (run.end - 1, run.deliveries);
                 left -= run.end - first;
                 match acquired.last_mut() {
@@ -426,19 +390,15 @@ impl SharePartition {
                 }
             }
         }
-        if self.end > self.counted && !acquired.is_empty() && !self.limits.is_ordered {
-            self.counted = self.end + COUNTED_AHEAD;
-            self.is_changed = true;
-        }
         self.advance();
         self.check_delivery(&acquired);
         acquired
     }
 
-    /// The next available records of a batch: first offset, number, deliveries.
-    fn next_available(&self, batch: &ShareBatch) -> Option<(i64, (i64, i16))> {
-        let mut runs = self.runs.range(batch.first_offset..=batch.last_offset);
-        let (first, run) = runs.find(|(_, run)| self.is_deliverable(run))?;
+    /// The first of these records that a member may get: first offset, number, deliveries.
+    fn next_available(&self, offsets: Range<i64>, member: Member) -> Option<(i64, (i64, i16))> {
+        let mut runs = self.runs.range(offsets);
+        let (first, run) = runs.find(|(_, run)| self.is_deliverable(run, Some(member)))?;
         Some((*first, (run.end - first, run.deliveries)))
     }
 
@@ -464,47 +424,39 @@ impl SharePartition {
     /// INVALID_REQUEST if the batches are not in order; INVALID_RECORD_STATE if the member does not have a record.
     pub fn acknowledge(
         &mut self,
-        member_id: &str,
+        member: Member,
         batches: &[AcknowledgedBatch],
-        renewed_until: Duration,
     ) -> Result<(), ErrorCode> {
         if !batches.is_sorted_by(|batch, next| batch.last_offset() < next.first_offset()) {
             return Err(ErrorCode::InvalidRequest);
         }
-        if !batches.iter().all(|batch| self.has(member_id, batch)) {
+        if !batches.iter().all(|batch| self.has(member, batch)) {
             return Err(ErrorCode::InvalidRecordState);
         }
         for (first, last, acknowledgement) in batches.iter().flat_map(AcknowledgedBatch::ranges) {
             self.split(first);
             self.split(last + 1);
             let firsts: Vec<i64> = self.runs.range(first..=last).map(|(at, _)| *at).collect();
-            firsts.into_iter().for_each(|at| self.settle(at, acknowledgement, renewed_until));
+            firsts.into_iter().for_each(|at| self.settle(at, acknowledgement));
         }
         self.advance();
         Ok(())
     }
 
     /// Whether a member has all records of a batch that the log still has.
-    fn has(&self, member_id: &str, batch: &AcknowledgedBatch) -> bool {
+    fn has(&self, member: Member, batch: &AcknowledgedBatch) -> bool {
         let (first, last) = (batch.first_offset().max(self.log_start), batch.last_offset());
         if first > last {
             return true;
         }
-        let owns = |run: &Run| matches!(&run.state, State::Acquired { member_id: owner, .. } if *owner == *member_id);
         let before = self.runs.range(..=first).next_back().map(|(at, _)| *at);
         before.is_some_and(|before| {
-            last < self.end && self.runs.range(before..=last).all(|(_, run)| owns(run))
+            last < self.end && self.runs.range(before..=last).all(|(_, run)| run.is_held_by(member))
         })
     }
 
-    /// Releases everything that a member has.
-    pub fn release_member(&mut self, member_id: &str) {
-        self.release_where(|owner, _| *owner == *member_id);
-    }
-
     /// Returns whether any record was released.
-    fn release_where(&mut self, is_over: impl Fn(&StrBytes, Duration) -> bool) -> bool {
-        let is_over = |run: &Run| matches!(&run.state, State::Acquired { member_id, until } if is_over(member_id, *until));
+    fn release_where(&mut self, is_over: impl Fn(&Run) -> bool) -> bool {
         let over = self.runs.iter().filter(|(_, run)| is_over(run));
         let over: Vec<i64> = over.map(|(first, _)| *first).collect();
         if over.is_empty() {
@@ -515,29 +467,34 @@ impl SharePartition {
         true
     }
 
-    fn settle(&mut self, first: i64, acknowledgement: Acknowledgement, renewed_until: Duration) {
-        let Some(run) = self.runs.get_mut(&first) else {
+    fn settle(&mut self, first: i64, acknowledgement: Acknowledgement) {
+        let Some(run) = self.runs.get_mut(&first).filter(|run| run.state == State::Acquired) else {
+            // The log no longer has it, and it was acknowledged before.
             return;
         };
         let is_delayed =
             !self.limits.release_delay.is_zero() && run.deliveries < self.limits.deliveries;
-        match (acknowledgement, &mut run.state) {
-            // The log no longer has it, and it was acknowledged before.
-            (_, State::Dead(_) | State::Done) => {}
-            (Acknowledgement::Release, state) if is_delayed => {
-                *state = State::Delayed(self.now + self.limits.delay_after(run.deliveries));
+        match acknowledgement {
+            Acknowledgement::Release if is_delayed => {
+                (run.state, self.is_changed) = (State::Delayed, true);
+                run.until = self.now + self.limits.delay_after(run.deliveries);
             }
-            (Acknowledgement::Release, _) => self.release(first),
-            (Acknowledgement::Renew, State::Acquired { until, .. }) => *until = renewed_until,
-            (Acknowledgement::Renew, _) => {}
-            (Acknowledgement::Gap | Acknowledgement::Accept, _) => self.finish(first),
-            (Acknowledgement::Reject, _) => self.archive(first, Failure::Rejected),
+            Acknowledgement::Release => self.release(first),
+            Acknowledgement::Renew => {
+                run.until = self.now + self.limits.lock;
+                self.is_changed |= self.limits.is_ordered;
+            }
+            Acknowledgement::Gap | Acknowledgement::Accept => self.finish(first),
+            Acknowledgement::Reject => self.archive(first, Failure::Rejected),
         }
     }
 
     fn release(&mut self, first: i64) {
         match self.runs.get_mut(&first) {
-            Some(run) if run.deliveries < self.limits.deliveries => run.state = State::Available,
+            Some(run) if run.deliveries < self.limits.deliveries => {
+                self.recent.offer(run, self.now, self.limits.lock);
+                self.is_changed = true;
+            }
             _ => self.archive(first, Failure::DeliveryLimit),
         }
     }
@@ -558,21 +515,18 @@ impl SharePartition {
         }
     }
 
-    /// Adds the part of a batch that is new here, as far as there is room, and makes runs begin and
-    /// end with it. A hidden batch takes no room, and finishes its available records.
-    fn add(&mut self, batch: &ShareBatch) {
+    /// Adds the part of a batch that is new here, and makes runs begin and end with it. Returns its
+    /// offsets in the window. A hidden batch may reach beyond, and finishes its available records.
+    fn add(&mut self, batch: &ShareBatch) -> Range<i64> {
         let (first, end) = (batch.first_offset, batch.last_offset + 1);
-        if first > self.end {
-            return;
+        if first > self.end || first >= self.window_end() {
+            return first..first;
         }
-        if batch.is_hidden {
-            self.push(Run::new(end, State::Done, 0));
-        } else {
-            let end = end.min(self.window_end());
-            for (until, deliveries) in [(self.counted_before.min(end), 1), (end, 0)] {
-                self.push(Run::new(until, State::Available, deliveries));
-            }
-        }
+        let (end, state) = match batch.is_hidden {
+            true => (end, State::Done),
+            false => (end.min(self.window_end()), State::Available),
+        };
+        self.push(Run::new(end, state, 0));
         self.split(first);
         self.split(end);
         if batch.is_hidden {
@@ -580,7 +534,9 @@ impl SharePartition {
             for run in runs.filter(|run| run.state == State::Available) {
                 (run.state, self.is_changed) = (State::Done, true);
             }
+            self.move_start();
         }
+        first..end
     }
 
     /// Adds a run at the end, if it reaches beyond.
@@ -604,14 +560,19 @@ impl SharePartition {
         }
     }
 
-    /// Forgets finished records at the start, joins finished neighbours, and passes keys on.
-    fn advance(&mut self) {
+    /// Forgets finished records at the start.
+    fn move_start(&mut self) {
         while let Some(entry) = self.runs.first_entry()
             && entry.get().state == State::Done
         {
             self.start = entry.remove().end;
             (self.start_since, self.is_changed) = (None, true);
         }
+    }
+
+    /// Moves the start, joins finished neighbours, and passes keys on.
+    fn advance(&mut self) {
+        self.move_start();
         if self.limits.is_ordered {
             self.assign_turns();
         }

@@ -1,6 +1,6 @@
 //! Random consumers, and leaders that die and lose their last changes.
 //!
-//! No record is delivered more often than the limit, and none again after a durable acknowledgement. When everybody
+//! Delivery counts are exact, no record is delivered more often than the limit, and none again after a durable acknowledgement. When everybody
 //! acknowledges, everything is finished after at least one delivery.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use strandline_metadata::records::SharePartitionRecord;
-use strandline_protocol::codec::StrBytes;
 
 use super::*;
 
 const LIMITS: ShareLimits = ShareLimits {
     deliveries: 3,
     records: 40,
+    lock: LOCK,
     release_delay: Duration::ZERO,
     release_delay_max: Duration::ZERO,
     has_dead_letter_queue: false,
@@ -50,7 +50,6 @@ fn step() -> impl Strategy<Value = Step> {
 struct World {
     partition: SharePartition,
     durable: SharePartitionRecord,
-    is_changed: bool,
     /// Records that were acquired and not sent: they wait for a durable state.
     unsent: Vec<(u8, Acquired)>,
     has: BTreeMap<u8, Vec<Acquired>>,
@@ -68,14 +67,19 @@ fn is_hidden(offset: i64) -> bool {
     (offset / 7) % 5 == 2
 }
 
-fn name(member: u8) -> StrBytes {
-    format!("m{member}").into()
+fn name(member: u8) -> Member {
+    Member::new(&format!("m{member}"))
+}
+
+fn begin(limits: ShareLimits) -> SharePartition {
+    SharePartition::from_record(&SharePartitionRecord::default(), limits, Duration::ZERO)
 }
 
 impl World {
     fn fetch(&mut self, member: u8, amount: AcquireLimit) {
         self.partition.expire(self.now, 0);
-        let Some(from) = self.partition.fetch_offset() else {
+        self.partition.note_reader(name(member));
+        let Some(from) = self.partition.fetch_offset(Some(name(member))) else {
             return;
         };
         // Batches of seven offsets.
@@ -89,22 +93,18 @@ impl World {
             key: RecordKey::Unread,
         };
         let batches: Vec<_> = batches.map(batch).take(4).collect();
-        let until = self.now + LOCK;
-        let acquired = self.partition.acquire(&name(member), until, &batches, amount);
+        let acquired = self.partition.acquire(name(member), &batches, amount);
         assert!(self.partition.to_record().runs.len() <= 40, "the state is not bounded");
         if amount.is_exact {
             assert!(acquired.iter().map(Acquired::count).sum::<i64>() <= amount.records);
         }
+        let has_records = !acquired.is_empty();
         self.unsent.extend(acquired.into_iter().map(|acquired| (member, acquired)));
-        self.is_changed |= self.partition.take_changed();
-        if !self.is_changed {
-            self.send();
-        }
+        assert!(self.partition.take_changed() || !has_records);
     }
 
     fn persist(&mut self) {
         self.durable = self.partition.to_record();
-        self.is_changed = false;
         let accepted = std::mem::take(&mut self.accepted).into_iter();
         self.finished.extend(accepted.flat_map(|a| a.first_offset..=a.last_offset));
         self.send();
@@ -117,6 +117,7 @@ impl World {
                 assert!(!self.finished.contains(&offset), "offset {offset} came back");
                 let count = self.delivered.entry(offset).or_default();
                 *count += 1;
+                assert_eq!(*count, acquired.deliveries, "offset {offset} has lost a delivery");
                 assert!(*count <= LIMITS.deliveries, "offset {offset} was delivered {count} times");
             }
             self.has.entry(member).or_default().push(acquired);
@@ -136,10 +137,8 @@ impl World {
                 let kind = Acknowledgement::from_code(code).unwrap();
                 for a in self.has.remove(&member).unwrap_or_default() {
                     let batch = AcknowledgedBatch::new(a.first_offset, a.last_offset, vec![kind]);
-                    let until = self.now + LOCK;
-                    let done = self.partition.acknowledge(&name(member), &[batch.unwrap()], until);
+                    let done = self.partition.acknowledge(name(member), &[batch.unwrap()]);
                     let done = done.is_ok();
-                    self.is_changed |= self.partition.take_changed();
                     match kind {
                         Acknowledgement::Renew => self.has.entry(member).or_default().push(a),
                         Acknowledgement::Release => {}
@@ -150,7 +149,7 @@ impl World {
             }
             Step::Close { member } => {
                 self.has.remove(&member);
-                self.partition.release_member(&name(member));
+                self.partition.release_member(name(member));
             }
             Step::Pass { seconds } => self.now += Duration::from_secs(seconds),
             Step::Persist => self.persist(),
@@ -158,9 +157,8 @@ impl World {
             Step::Die => {
                 self.unsent.clear();
                 self.accepted.clear();
-                self.is_changed = false;
                 self.has.clear();
-                self.partition = SharePartition::from_record(&self.durable, LIMITS);
+                self.partition = SharePartition::from_record(&self.durable, LIMITS, self.now);
             }
         }
     }
@@ -171,12 +169,11 @@ proptest! {
 
     #[test]
     fn no_record_is_lost_or_delivered_too_often(steps in prop::collection::vec(step(), 1..100)) {
-        let partition = SharePartition::from_record(&SharePartitionRecord::default(), LIMITS);
+        let partition = begin(LIMITS);
         let mut world = World {
             durable: partition.to_record(),
             partition,
             unsent: Vec::new(),
-            is_changed: false,
             has: BTreeMap::new(),
             delivered: BTreeMap::new(),
             accepted: Vec::new(),
@@ -190,6 +187,7 @@ proptest! {
         world.now += LOCK * 2;
         // Some records come one by one.
         for _ in 0..400 {
+            world.run(&Step::Pass { seconds: 1 });
             world.run(&Step::Fetch { member: 9, records: 50, is_exact: false });
             world.run(&Step::Persist);
             world.run(&Step::Acknowledge { member: 9, code: 1 });
@@ -206,13 +204,13 @@ proptest! {
 
 /// Ten records, of which the member has released 0 to 4 and rejected 5 to 9.
 fn released_and_rejected(limits: ShareLimits) -> SharePartition {
-    let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), limits);
+    let mut partition = begin(limits);
     let batch = ShareBatch::new(0..10);
     let all = AcquireLimit { records: 10, is_exact: false };
-    partition.acquire(&"m".into(), Duration::MAX, &[batch], all);
+    partition.acquire(name(0), &[batch], all);
     let batches = [(0, Acknowledgement::Release), (5, Acknowledgement::Reject)]
         .map(|(first, kind)| AcknowledgedBatch::new(first, first + 4, vec![kind]).unwrap());
-    partition.acknowledge("m", &batches, Duration::MAX).unwrap();
+    partition.acknowledge(name(0), &batches).unwrap();
     partition
 }
 
@@ -222,11 +220,11 @@ fn a_released_record_waits_for_the_delay() {
     let mut partition = released_and_rejected(ShareLimits { release_delay, ..LIMITS });
     partition.expire(release_delay / 2, 0);
     assert_eq!(
-        (partition.fetch_offset(), partition.next_deadline()),
+        (partition.fetch_offset(None), partition.next_deadline()),
         (Some(10), Some(release_delay))
     );
     partition.expire(release_delay, 0);
-    assert_eq!(partition.fetch_offset(), Some(0));
+    assert_eq!(partition.fetch_offset(None), Some(0));
 }
 
 #[test]
@@ -234,13 +232,13 @@ fn the_delay_doubles_with_each_delivery_up_to_its_maximum() {
     for (max, expected) in [(0, [5, 5, 5, 5]), (30, [5, 10, 20, 30])] {
         let [release_delay, release_delay_max] = [5, max].map(Duration::from_secs);
         let limits = ShareLimits { deliveries: 10, release_delay, release_delay_max, ..LIMITS };
-        let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), limits);
+        let mut partition = begin(limits);
         let mut now = Duration::ZERO;
         for seconds in expected {
             let one = AcquireLimit { records: 1, is_exact: true };
-            partition.acquire(&"m".into(), Duration::MAX, &[ShareBatch::new(0..1)], one);
+            partition.acquire(name(0), &[ShareBatch::new(0..1)], one);
             let release = AcknowledgedBatch::new(0, 0, vec![Acknowledgement::Release]).unwrap();
-            partition.acknowledge("m", &[release], Duration::MAX).unwrap();
+            partition.acknowledge(name(0), &[release]).unwrap();
             partition.expire(now, 0);
             now += Duration::from_secs(seconds);
             assert_eq!(partition.next_deadline(), Some(now));
@@ -252,8 +250,11 @@ fn the_delay_doubles_with_each_delivery_up_to_its_maximum() {
 #[test]
 fn dead_records_outlive_the_leader_and_the_log() {
     let limits = ShareLimits { has_dead_letter_queue: true, ..LIMITS };
-    let mut partition =
-        SharePartition::from_record(&released_and_rejected(limits).to_record(), limits);
+    let mut partition = SharePartition::from_record(
+        &released_and_rejected(limits).to_record(),
+        limits,
+        Duration::ZERO,
+    );
     partition.expire(Duration::ZERO, 20);
     let dead = partition.dead_records();
     assert_eq!(dead, [DeadRecords { offsets: 5..10, deliveries: 1, failure: Failure::Rejected }]);
@@ -265,9 +266,78 @@ fn dead_records_outlive_the_leader_and_the_log() {
 #[test]
 fn a_gap_of_more_than_32_bits_is_stored_whole() {
     const AFTER: i64 = 5_000_000_000;
-    let mut partition = SharePartition::from_record(&SharePartitionRecord::default(), LIMITS);
+    let mut partition = begin(LIMITS);
     let batches = [ShareBatch::new(0..1), ShareBatch::hidden(1..AFTER)];
-    partition.acquire(&"m".into(), LOCK, &batches, AcquireLimit { records: 10, is_exact: false });
+    partition.acquire(name(0), &batches, AcquireLimit { records: 10, is_exact: false });
     let stored = partition.to_record().runs;
     assert_eq!(stored.iter().map(|run| i64::from(run.count)).sum::<i64>(), AFTER);
+}
+
+#[test]
+fn a_delay_outlasts_the_leader_even_if_the_next_clock_is_behind() {
+    let [delay, day] = [3600, 86_400].map(Duration::from_secs);
+    let limits = ShareLimits { release_delay: delay, ..LIMITS };
+    let mut partition = begin(limits);
+    partition.expire(day, 0);
+    partition.acquire(
+        name(0),
+        &[ShareBatch::new(0..1)],
+        AcquireLimit { records: 1, is_exact: true },
+    );
+    acknowledge(&mut partition, 0, 0, Acknowledgement::Release);
+    for (now, end) in [(day + delay / 2, day + delay), (Duration::ZERO, delay)] {
+        let mut next = SharePartition::from_record(&partition.to_record(), limits, now);
+        next.expire(now, 0);
+        assert_eq!((next.fetch_offset(None), next.next_deadline()), (Some(1), Some(end)));
+    }
+}
+
+fn acknowledge(partition: &mut SharePartition, member: u8, offset: i64, kind: Acknowledgement) {
+    let batch = AcknowledgedBatch::new(offset, offset, vec![kind]).unwrap();
+    partition.acknowledge(name(member), &[batch]).unwrap();
+}
+
+#[test]
+fn a_released_record_waits_a_little_for_another_reader() {
+    let (mut partition, one) = (begin(LIMITS), AcquireLimit { records: 1, is_exact: true });
+    let mut fail = |reader: u8| {
+        partition.note_reader(name(reader));
+        partition.note_reader(name(0));
+        assert_eq!(partition.acquire(name(0), &[ShareBatch::new(0..1)], one).len(), 1);
+        acknowledge(&mut partition, 0, 0, Acknowledgement::Release);
+        [0, 1].map(|member| partition.fetch_offset(Some(name(member))))
+    };
+    assert_eq!(fail(0), [Some(0), Some(0)]);
+    assert_eq!(fail(1), [Some(1), Some(0)]);
+    assert!(partition.acquire(name(0), &[ShareBatch::new(0..1)], one).is_empty());
+    partition.expire(partition.next_deadline().unwrap(), 0);
+    assert_eq!(partition.fetch_offset(Some(name(0))), Some(0));
+}
+
+/// One key waits for its retry, and its records alternate with finished ones.
+#[test]
+fn the_size_of_a_write_does_not_depend_on_the_window() {
+    let changed_runs = |window: i64| {
+        let release_delay = Duration::from_secs(3600);
+        let mut partition =
+            begin(ShareLimits { records: window, is_ordered: true, release_delay, ..LIMITS });
+        let key = |offset: i64| RecordKey::Hash((offset % 2 * offset).unsigned_abs());
+        let record =
+            |offset| ShareBatch { key: key(offset), ..ShareBatch::new(offset..offset + 1) };
+        let (batches, all) = (
+            Vec::from_iter((0..window).map(record)),
+            AcquireLimit { records: window, is_exact: true },
+        );
+        partition.acquire(name(0), &batches, all);
+        acknowledge(&mut partition, 0, 0, Acknowledgement::Release);
+        let accepted = (3..window)
+            .step_by(2)
+            .map(|at| AcknowledgedBatch::new(at, at, vec![Acknowledgement::Accept]));
+        partition.acknowledge(name(0), &accepted.map(Result::unwrap).collect::<Vec<_>>()).unwrap();
+        let before = partition.to_record();
+        assert!(before.runs.len() as i64 >= window - 1);
+        acknowledge(&mut partition, 0, 1, Acknowledgement::Accept);
+        partition.to_record().changes_since(&before).len()
+    };
+    assert_eq!([200, 2000].map(changed_runs), [1, 1]);
 }

@@ -1,74 +1,65 @@
-//! The share partitions that this broker leads. Their state is durable in the metadata.
+//! The share partitions that this broker leads. They are loaded from the metadata when they are
+//! needed, and evicted when they are idle.
 
-use std::collections::HashMap;
-use std::ops::Range;
-use std::sync::{Arc, Weak};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use strandline_metadata::records::{PutSharePartition, SharePartitionRecord};
-use strandline_metadata::{Metadata, ProposeError, Refusal};
+use strandline_metadata::{Metadata, ProposeError, Refusal, level};
 use strandline_protocol::clock::Clock;
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
-use strandline_replica::{DelayedFetch, FetchWatcher as _, Partition};
-use strandline_supervisor::spawn_owned;
-use tokio::sync::{Notify, watch};
+use strandline_replica::Partition;
+use strandline_resources::Pool;
+use strandline_supervisor::{Phase, Supervisor};
+use tokio::sync::Notify;
 
-use super::share_partition::{Hold, ShareLimits, SharePartition};
+use super::changes::ShareChanges;
+use super::leader_partition::LeaderSharePartition;
+use super::share_partition::{Hold, Member, ShareLimits, SharePartition};
 use crate::admission::{OffsetMemory, log_if_limit, log_refusal};
+use crate::group_memory::GroupMemory;
+
+/// How often idle partitions are looked for. While memory is short, they are evicted after that time too.
+const EVICTION_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long an idle partition stays otherwise. An ordered one has to read its keys again.
+const IDLE_TIME: Duration = Duration::from_mins(10);
 
 type Key = (StrBytes, TopicPartition);
 
-/// All share partitions in memory. They are restored from the metadata when they are needed.
+/// All share partitions in memory.
 #[derive(Debug)]
 pub struct SharePartitions {
-    metadata: Metadata,
-    clock: Arc<dyn Clock>,
-    archived: Counter,
-    memory: OffsetMemory,
-    /// Notified when records are abandoned.
-    pub(super) abandoned: Notify,
+    pub(super) metadata: Metadata,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) archived: Counter,
+    pub(super) memory: OffsetMemory,
+    windows: GroupMemory,
+    /// The groups that have stored newly abandoned records.
+    pub(super) abandoned: (Mutex<BTreeSet<StrBytes>>, Notify),
     partitions: Mutex<HashMap<Key, Arc<LeaderSharePartition>>>,
-}
-
-/// Not used any more when the leader epoch ends.
-#[derive(Debug)]
-pub struct LeaderSharePartition {
-    key: Key,
-    pub partition: Arc<Partition>,
-    leader_epoch: i32,
-    held: Mutex<LockedState>,
-    /// The number of the last durable state, or why there will be none.
-    durable: watch::Sender<Result<u64, ErrorCode>>,
-}
-
-#[derive(Debug)]
-struct LockedState {
-    machine: SharePartition,
-    /// The number of the current state.
-    wanted: u64,
-    is_persisting: bool,
-    /// Fetches that wait for released records.
-    waits: Vec<Weak<DelayedFetch>>,
+    loaded: Notify,
 }
 
 impl SharePartitions {
-    pub fn new(
-        metadata: Metadata,
-        clock: Arc<dyn Clock>,
+    /// `windows` is the pool `queues`.
+    pub fn start(
+        (metadata, clock): (Metadata, Arc<dyn Clock>),
         archived: Counter,
-        memory: OffsetMemory,
-    ) -> Self {
-        Self {
-            metadata,
-            clock,
-            archived,
-            memory,
-            abandoned: Notify::new(),
-            partitions: Mutex::default(),
-        }
+        (memory, windows): (OffsetMemory, Arc<Pool>),
+        supervisor: &Supervisor,
+    ) -> Arc<Self> {
+        let (abandoned, partitions, loaded) = Default::default();
+        let windows = GroupMemory::new(windows);
+        let shares =
+            Self { metadata, clock, archived, memory, windows, abandoned, partitions, loaded };
+        let shares = Arc::new(shares);
+        supervisor.spawn("share_eviction", Phase::Background, Arc::clone(&shares).evict());
+        shares
     }
 
     /// The state of a group in a partition that this broker leads; `None` if the group has not begun there.
@@ -95,31 +86,46 @@ impl SharePartitions {
             let mut held = shared.held.lock();
             if held.machine.epoch() == stored.epoch {
                 held.machine.set_limits(limits);
+                held.opened = self.clock.monotonic();
                 return Ok(Some(Arc::clone(shared)));
             }
         }
-        let machine = SharePartition::from_record(&stored, limits);
-        let held = LockedState { machine, wanted: 0, is_persisting: false, waits: Vec::new() };
-        let key = (group.detached(), key.1);
-        let shared = Arc::new(LeaderSharePartition {
-            key: key.clone(),
-            partition: Arc::clone(partition),
-            leader_epoch,
-            held: Mutex::new(held),
-            durable: watch::Sender::new(Ok(0)),
-        });
-        if partitions.len() == partitions.capacity() {
-            partitions.retain(|_, shared| self.is_current(shared));
-        }
+        let (key, memory) = ((group.detached(), key.1), self.windows.reservation(group));
+        let led = (Arc::clone(partition), leader_epoch);
+        let load = |now| SharePartition::from_record(&stored, limits, now);
+        let shared =
+            Arc::new(LeaderSharePartition::new(key.0.clone(), led, memory, &*self.clock, load));
         partitions.insert(key, Arc::clone(&shared));
+        self.loaded.notify_one();
         Ok(Some(shared))
     }
 
     /// Whether this broker still leads the partition, and the group is there.
     fn is_current(&self, shared: &LeaderSharePartition) -> bool {
-        let (group, tp) = &shared.key;
+        let tp = shared.partition.topic_partition();
         shared.partition.leader_epoch() == Some(shared.leader_epoch)
-            && self.metadata.tables().share_partition(group, tp).is_some()
+            && self.metadata.tables().share_partition(&shared.group, &tp).is_some()
+    }
+
+    /// No timer runs while no partition is loaded.
+    async fn evict(self: Arc<Self>) {
+        loop {
+            if self.partitions.lock().is_empty() {
+                self.loaded.notified().await;
+            }
+            tokio::time::sleep(EVICTION_INTERVAL).await;
+            let idle_time = if self.windows.is_short() { EVICTION_INTERVAL } else { IDLE_TIME };
+            let idle_since = self.clock.monotonic().saturating_sub(idle_time);
+            let stores_delays = self.metadata.topology().level >= level::SHARE_CHANGES;
+            self.partitions.lock().retain(|_, shared| {
+                let is_idle =
+                    Arc::strong_count(shared) == 1 && shared.held.lock().opened < idle_since;
+                let is_needed =
+                    |machine: &mut SharePartition| machine.has_more_than_record(stores_delays);
+                self.is_current(shared)
+                    && (!is_idle || self.look(shared, is_needed) || !shared.is_settled())
+            });
+        }
     }
 
     /// Whether the partition is newer than the group's progress in others of its topic.
@@ -164,152 +170,50 @@ impl SharePartitions {
         })
     }
 
-    /// Changes a share partition, and returns when everything that the result depends on is durable.
-    ///
-    /// # Errors
-    /// The state could not be stored: another broker leads the partition, or the group was moved or deleted.
-    pub async fn change<T>(
-        self: &Arc<Self>,
-        shared: &Arc<LeaderSharePartition>,
-        change: impl FnOnce(&mut SharePartition) -> T,
-    ) -> Result<T, ErrorCode> {
-        let (result, number) = self.apply(shared, change);
-        shared.durable(number).await?;
-        Ok(result)
+    /// Begins changes to the partitions of one group.
+    pub fn changes(self: &Arc<Self>) -> ShareChanges {
+        ShareChanges::new(Arc::clone(self))
     }
 
-    /// Changes a share partition; returns the number of the state that the result depends on.
-    fn apply<T>(
+    /// Uses a share partition without waiting for what that changes to be stored.
+    pub fn look<T>(
         self: &Arc<Self>,
         shared: &Arc<LeaderSharePartition>,
-        change: impl FnOnce(&mut SharePartition) -> T,
-    ) -> (T, u64) {
-        let now = self.clock.monotonic();
-        let log_start = shared.partition.log().view().log_start_offset();
-        let mut held = shared.held.lock();
-        let before = held.machine.fetch_offset();
-        held.machine.expire(now, log_start);
-        let result = change(&mut held.machine);
-        let archived = held.machine.take_archived();
-        if archived > 0 {
-            self.archived.inc_by(archived);
-            self.abandoned.notify_one();
+        look: impl FnOnce(&mut SharePartition) -> T,
+    ) -> T {
+        let (result, version) = shared.apply(self, look);
+        if version.is_new {
+            self.store([shared]);
         }
-        // Records were released, or there is room for more.
-        let is_back = |after| before.is_none_or(|before| after < before);
-        if held.machine.fetch_offset().is_some_and(is_back) {
-            for wait in std::mem::take(&mut held.waits).iter().filter_map(Weak::upgrade) {
-                wait.wake();
-            }
-        }
-        if held.machine.take_changed() {
-            held.wanted += 1;
-            if !held.is_persisting {
-                held.is_persisting = true;
-                drop(spawn_owned(Arc::clone(self).persist(Arc::clone(shared))));
-            }
-        }
-        (result, held.wanted)
-    }
-
-    /// Where to read next; `None` while the group holds as many records as it may.
-    pub fn fetch_offset(
-        self: &Arc<Self>,
-        shared: &Arc<LeaderSharePartition>,
-        limits: ShareLimits,
-    ) -> Option<i64> {
-        let find = |machine: &mut SharePartition| {
-            machine.set_limits(limits);
-            machine.fetch_offset()
-        };
-        self.apply(shared, find).0
+        result
     }
 
     /// The partitions that this broker leads in which records of the group wait for their turn.
     pub fn holds(self: &Arc<Self>, group: &str) -> Vec<(TopicPartition, Hold)> {
         let partitions = self.partitions.lock();
-        let own = partitions.values().filter(|shared| *shared.key.0 == *group);
+        let own = partitions.values().filter(|shared| *shared.group == *group);
         let own: Vec<_> = own.filter(|shared| self.is_current(shared)).cloned().collect();
         drop(partitions);
         let hold = |shared: &Arc<LeaderSharePartition>| {
-            Some((shared.key.1, self.apply(shared, |machine| machine.hold()).0?))
+            Some((shared.partition.topic_partition(), self.look(shared, |machine| machine.hold())?))
         };
         own.iter().filter_map(hold).collect()
     }
 
     /// Releases the records that a member has in these partitions.
-    pub fn release(self: &Arc<Self>, group: &StrBytes, member_id: &str, of: &[TopicPartition]) {
+    pub fn release(self: &Arc<Self>, group: &StrBytes, member: Member, of: &[TopicPartition]) {
+        let mut changes = self.changes();
         for partition in of {
             let shared = self.partitions.lock().get(&(group.clone(), *partition)).cloned();
             if let Some(shared) = shared {
-                let _ = self.apply(&shared, |machine| machine.release_member(member_id));
+                changes.apply(&shared, |machine| machine.release_member(member));
             }
         }
-    }
-
-    /// Proposes states until the metadata has the newest. One is on its way at a time; later changes go together.
-    async fn persist(self: Arc<Self>, shared: Arc<LeaderSharePartition>) {
-        loop {
-            let (state, number) = {
-                let mut held = shared.held.lock();
-                if shared.durable.borrow().is_ok_and(|durable| durable >= held.wanted) {
-                    held.is_persisting = false;
-                    return;
-                }
-                (held.machine.to_record(), held.wanted)
-            };
-            let (group, tp) = &shared.key;
-            let command = PutSharePartition {
-                group_id: group.clone(),
-                topic_id: tp.topic_id,
-                partition: tp.partition,
-                leader_epoch: shared.leader_epoch,
-                state,
-            };
-            let outcome = self.metadata.propose(command).await;
-            if let Err(error) = &outcome {
-                // The next request loads the state from the metadata.
-                tracing::info!(%group, partition = %tp, %error,
-                    "cannot store the state of a share partition");
-                let _ = shared.durable.send_replace(Err(code(error)));
-                return;
-            }
-            let _ = shared.durable.send_replace(Ok(number));
-        }
-    }
-}
-
-impl LeaderSharePartition {
-    async fn durable(&self, number: u64) -> Result<(), ErrorCode> {
-        let mut durable = self.durable.subscribe();
-        let reached =
-            durable.wait_for(|state| state.map_or(true, |durable| durable >= number)).await;
-        match reached.as_deref() {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(error)) => Err(*error),
-            Err(_) => Err(ErrorCode::NotLeaderOrFollower),
-        }
-    }
-
-    /// See [`SharePartition::wanted_keys`].
-    pub fn wanted_keys(&self) -> Vec<Range<i64>> {
-        self.held.lock().machine.wanted_keys()
-    }
-
-    /// Registers `wait`, which is woken when records are released or written. Answers when the next lock ends.
-    pub fn wake_on_change(&self, wait: &Arc<DelayedFetch>) -> Option<Duration> {
-        self.partition.wake_on_change(wait);
-        let mut held = self.held.lock();
-        if held.waits.len() == held.waits.capacity() {
-            held.waits.retain(|wait| wait.strong_count() > 0);
-        }
-        held.waits.push(Arc::downgrade(wait));
-        held.machine.next_deadline()
     }
 }
 
 /// The error for a state that could not be stored. Consumers look for the leader again, also if the group was moved.
-fn code(error: &ProposeError) -> ErrorCode {
+pub(super) fn code(error: &ProposeError) -> ErrorCode {
     match error {
         ProposeError::Refused(Refusal::UnknownTopic) => ErrorCode::UnknownTopicOrPartition,
         ProposeError::Refused(Refusal::TenantLimit(_)) => ErrorCode::PolicyViolation,

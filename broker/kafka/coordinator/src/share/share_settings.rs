@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use strandline_metadata::Topology;
+use strandline_metadata::{Topology, resource_type};
 use strandline_replica::Isolation;
 use strandline_settings::group_settings::{self as own, iso_duration_ms};
 use strandline_settings::{Key, Settings, broker_settings as all};
 
 use super::share_partition::ShareLimits;
-use crate::options::GROUP_RESOURCE;
 
 /// Settings that act at the leaders of partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,9 +17,7 @@ pub struct ShareSettings {
     pub dead_letter_topic: String,
     /// Whether dead letters have the content of their records.
     pub copies_dead_records: bool,
-    /// How long a consumer has a record before another one gets it.
-    pub lock: Duration,
-    /// Whether consumers may extend that.
+    /// Whether consumers may extend their locks.
     pub renews: bool,
     pub isolation: Isolation,
     pub reset: AutoOffsetReset,
@@ -37,7 +34,7 @@ pub enum AutoOffsetReset {
 
 impl ShareSettings {
     pub fn new(settings: &Settings, topology: &Topology, tenant: &str, group_id: &str) -> Self {
-        let configs = topology.configs(GROUP_RESOURCE, tenant, group_id);
+        let configs = topology.configs(resource_type::GROUP, tenant, group_id);
         let text = |name| configs.and_then(|configs| configs.get(name)).map(String::as_str);
         let number = |own: &Key<i32>, all: &Key<i32>| {
             let own = text(own.setting().name).and_then(|text| text.parse().ok());
@@ -67,8 +64,8 @@ impl ShareSettings {
                 release_delay_max: millis(own::GROUP_SHARE_RELEASE_DELAY_MAX_MS.name),
                 is_ordered: text(own::GROUP_SHARE_ORDERING.name) == Some("key"),
                 has_dead_letter_queue: !dead_letter_topic.is_empty(),
+                lock: Duration::from_millis(u64::try_from(lock).unwrap_or_default()),
             },
-            lock: Duration::from_millis(u64::try_from(lock).unwrap_or_default()),
             renews: text(own::GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE.setting().name) != Some("false"),
             isolation: match text(own::GROUP_SHARE_ISOLATION_LEVEL.setting().name) {
                 Some("read_committed") => Isolation::ReadCommitted,

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use strandline_metadata::Topology;
+use strandline_metadata::{Topology, resource_type};
 use strandline_security::Namespace;
 use strandline_settings::{Key, Settings, broker_settings as all, group_settings as own};
 
-use crate::options::GROUP_RESOURCE;
 use crate::time::duration;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,7 +52,7 @@ impl StreamsOptions {
     /// These defaults with the settings of one group.
     pub(crate) fn of_group(&self, topology: &Topology, key: &str) -> Self {
         let (tenant, name) = Namespace.split_key(key);
-        let Some(configs) = topology.configs(GROUP_RESOURCE, tenant, name) else {
+        let Some(configs) = topology.configs(resource_type::GROUP, tenant, name) else {
             return self.clone();
         };
         let number = |key: &Key<i32>| configs.get(key.name).and_then(|text| text.parse().ok());

@@ -26,7 +26,7 @@ pub(super) fn refused(cx: &Session, error: &anyhow::Error, added: &[(Limit, u64)
     );
     let exceeded = |&(limit, added): &(Limit, u64)| {
         let (topology, tables) = (cx.metadata().ok()?.topology(), cx.metadata().ok()?.tables());
-        let used = topology.count(tenant, limit).or_else(|| tables.count(tenant, limit));
+        let used = topology.count(tenant, limit).or_else(|| tables.count(&topology, tenant, limit));
         let value = topology.limit(tenant, limit).filter(|_| may_be_limit && added > 0)?;
         (used.unwrap_or(0).saturating_add(added) > value).then_some((limit, value))
     };

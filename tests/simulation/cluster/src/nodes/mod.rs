@@ -16,6 +16,7 @@ mod ledger;
 mod lifecycle;
 mod plan;
 mod progress;
+mod queues;
 mod recent_copies;
 mod recovery;
 mod replicas;
@@ -58,8 +59,19 @@ pub(crate) const MIX: &[History] = {
     let (brief, storage, lifecycle) = (brief::RANDOM, storage::RANDOM, lifecycle::RANDOM);
     let (recovery, traffic, single) = (recovery::RANDOM, traffic::RANDOM, single::RANDOM);
     &[
-        brief, storage, brief, lifecycle, brief, RANDOM, brief, storage, brief, traffic, recovery,
+        brief,
+        storage,
+        brief,
+        lifecycle,
+        brief,
+        RANDOM,
+        brief,
+        storage,
+        brief,
+        traffic,
+        recovery,
         single,
+        queues::RANDOM,
     ]
 };
 
@@ -71,6 +83,7 @@ pub(crate) const HISTORIES: &[History] = &[
     recovery::RANDOM,
     traffic::RANDOM,
     single::RANDOM,
+    queues::RANDOM,
     WRONG_CLOCKS,
     VOTER_CHANGE,
     CUT_FOLLOWERS,

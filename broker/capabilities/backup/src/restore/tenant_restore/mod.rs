@@ -405,7 +405,8 @@ impl TenantRestoration<'_> {
                 successors.insert(tp(former.id), (tp(new.target.id), log.offsets));
             }
         }
-        let restored = |id| offsets::restored_group(point.metadata.tables(), id, &successors);
+        let (former, level) = (point.metadata.tables(), metadata.topology().level);
+        let restored = |id| offsets::restored_group(former, id, &successors, level);
         let groups: Vec<RestoreGroup> = plan.groups.iter().map(restored).collect();
         self.propose_all(groups.iter().cloned().map(Command::from).collect()).await?;
         // In order: removals make room below the tenant's limits.

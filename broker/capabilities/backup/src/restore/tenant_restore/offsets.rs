@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use strandline_metadata::records::{OffsetCommit, OffsetCommitTopic, RestoreGroup, ShareOffset};
-use strandline_metadata::{RestoredOffsets, Tables};
+use strandline_metadata::{RestoredOffsets, Tables, level};
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{TopicPartition, Uuid};
 
@@ -15,6 +15,7 @@ pub(super) fn restored_group(
     former: &Tables,
     group_id: &StrBytes,
     successors: &Successors,
+    level: i32,
 ) -> RestoreGroup {
     let mut topics: BTreeMap<Uuid, Vec<OffsetCommit>> = BTreeMap::new();
     for (tp, committed) in former.offsets(group_id) {
@@ -32,7 +33,11 @@ pub(super) fn restored_group(
         topics.into_iter().map(|(topic_id, partitions)| OffsetCommitTopic { topic_id, partitions });
     let shares = former.share_partitions(group_id).into_iter().filter_map(|(tp, state)| {
         let &(TopicPartition { topic_id, partition }, log) = successors.get(&tp)?;
-        Some(ShareOffset { topic_id, partition, start_offset: log.position(state.start_offset) })
+        let start_offset = log.position(state.start_offset);
+        let keeps_runs = start_offset == state.start_offset && level >= level::SHARE_CHANGES;
+        let end = if keeps_runs { log.records_end } else { 0 };
+        let runs = state.without_deadlines(end).runs;
+        Some(ShareOffset { topic_id, partition, start_offset, runs })
     });
     RestoreGroup { group_id: group_id.clone(), topics: topics.collect(), shares: shares.collect() }
 }
@@ -46,7 +51,7 @@ pub(super) fn is_restored(tables: &Tables, group: &RestoreGroup) -> bool {
             found.is_some_and(|found| found.offset == wanted.offset)
         })
     };
-    let has_share = |&ShareOffset { topic_id, partition, start_offset }: &ShareOffset| {
+    let has_share = |&ShareOffset { topic_id, partition, start_offset, .. }: &ShareOffset| {
         let found = tables.share_partition(id, &TopicPartition { topic_id, partition });
         found.is_some_and(|found| found.start_offset == start_offset)
     };

@@ -19,7 +19,7 @@ use super::topics::SubscribedTopic;
 pub enum Assignor {
     /// Balanced; partitions stay where they are if possible.
     Uniform,
-    /// Of share groups: every member reads something, and every partition is read.
+    /// Of share groups: every member reads something, and every partition has several readers.
     Simple,
     /// Neighbouring partitions together, and equal numbers of different topics at the same member.
     Range,

@@ -130,3 +130,55 @@ fn uniform_prefers_partitions_in_the_rack() {
     let numbers = |target: &Partitions| target.iter().map(|(_, p)| p).collect::<Vec<_>>();
     assert_eq!(targets.iter().map(numbers).collect::<Vec<_>>(), [[1, 3], [0, 2]]);
 }
+
+/// The partitions that members of a share group lose when the group gets this size.
+fn resize(group: &mut Group, members: usize) -> usize {
+    group.ids = (0..members).map(|number| number.to_string().into()).collect();
+    group.subscriptions =
+        std::iter::repeat_n(Rc::new(group.topics.keys().copied().collect()), members).collect();
+    group.targets.resize(members, Partitions::default());
+    let before = group.targets.clone();
+    group.assign(Assignor::Simple);
+    let lost =
+        |(old, new): (&Partitions, &Partitions)| old.iter().filter(|it| !new.contains(*it)).count();
+    before.iter().zip(&group.targets).map(lost).sum()
+}
+
+fn share_group(partitions: &[i32]) -> Group {
+    let topics = (1..).zip(partitions).map(|(number, count)| topic(number, *count));
+    let topics = topics.map(|topic| (topic.id, topic)).collect();
+    Group { ids: Vec::new(), topics, subscriptions: Vec::new(), targets: Vec::new() }
+}
+
+proptest! {
+    #[test]
+    fn share_groups_are_even_and_stable(
+        partitions in prop::collection::vec(1..30_i32, 1..4),
+        sizes in prop::collection::vec(1..20_usize, 1..6),
+    ) {
+        let mut group = share_group(&partitions);
+        for members in sizes {
+            resize(&mut group, members);
+            for topic in group.topics.values() {
+                let readers = |at| group.targets.iter().filter(|it| it.contains((topic.id, at))).count();
+                let readers: BTreeSet<_> = (0..topic.partitions).map(readers).collect();
+                prop_assert!(readers.len() == 1 && readers.first() >= Some(&members.min(2)), "{readers:?}");
+                let own = |target: &Partitions| target.iter().filter(|it| it.0 == topic.id).count();
+                prop_assert!(group.targets.iter().all(|target| own(target) > 0));
+            }
+            let loads = group.targets.iter().map(Partitions::len);
+            prop_assert!(loads.clone().max().unwrap() - loads.min().unwrap() <= 1);
+            prop_assert_eq!(resize(&mut group, members), 0);
+        }
+    }
+}
+
+#[test]
+fn a_member_that_joins_a_share_group_moves_little_more_than_its_own_share() {
+    let mut group = share_group(&[24]);
+    resize(&mut group, 2);
+    for members in 3..=48 {
+        let moved = resize(&mut group, members);
+        assert!(moved <= 48_usize.div_ceil(members) + 1, "{moved} for member {members}");
+    }
+}

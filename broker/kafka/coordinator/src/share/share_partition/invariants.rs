@@ -12,9 +12,9 @@ impl SharePartition {
                 "{run:?} at {first} does not follow {next}"
             );
             let is_valid = match run.state {
-                State::Available | State::Delayed(_) => run.deliveries < self.deliveries_max(),
+                State::Available | State::Delayed => run.deliveries < self.limits.deliveries,
                 // It may exceed a limit that was lowered meanwhile.
-                State::Acquired { .. } => run.deliveries > 0,
+                State::Acquired => run.deliveries > 0 && run.member.is_some(),
                 State::Dead(_) => self.limits.has_dead_letter_queue,
                 State::Done => first > self.start,
             };
@@ -27,20 +27,9 @@ impl SharePartition {
     /// Checks the records that a member is about to get.
     pub(super) fn check_delivery(&self, acquired: &[Acquired]) {
         for records in acquired {
-            debug_assert!(
-                records.deliveries <= self.deliveries_max(),
-                "{records:?} exceeds the limit"
-            );
-            let is_counted = match self.limits.is_ordered || records.deliveries > 1 {
-                true => self.is_changed,
-                false => records.last_offset < self.counted,
-            };
-            debug_assert!(is_counted, "the next leader would not count {records:?}");
+            let is_allowed = records.deliveries <= self.limits.deliveries;
+            debug_assert!(is_allowed, "{records:?} exceeds the limit");
+            debug_assert!(self.is_changed, "the next leader would not count {records:?}");
         }
-    }
-
-    /// A delivery that a former leader has only counted ahead must not be the last one.
-    fn deliveries_max(&self) -> i16 {
-        self.limits.deliveries.max(2)
     }
 }

@@ -55,9 +55,9 @@ impl SharePartition {
         if !self.limits.is_ordered {
             return Vec::new();
         }
-        let runs = self.runs.iter().filter(|(_, run)| self.is_to_read(run));
+        let runs = self.window().filter(|(_, run)| self.is_to_read(run, None));
         // Hidden records can move the window on, so there is some room beyond it.
-        let new = self.end..self.end.saturating_add(self.limits.records);
+        let new = self.end..self.end.saturating_add(self.window_end() - self.start);
         runs.map(|(first, run)| *first..run.end).chain([new]).collect()
     }
 
@@ -76,12 +76,12 @@ impl SharePartition {
             deliveries: oldest.deliveries,
             age: self.start_since.map_or(Duration::ZERO, |since| self.now.saturating_sub(since)),
             delay: match oldest.state {
-                State::Delayed(until) => until.saturating_sub(self.now),
+                State::Delayed => oldest.until.saturating_sub(self.now),
                 _ => Duration::ZERO,
             },
             is_dead_letter: matches!(oldest.state, State::Dead(_)),
             waiting: behind.map(|(first, run)| run.end - first).sum(),
-            is_window_full: self.fetch_offset().is_none(),
+            is_window_full: self.fetch_offset(None).is_none(),
         })
     }
 
@@ -89,9 +89,9 @@ impl SharePartition {
     /// before their turn.
     pub(super) fn learn_keys(&mut self, batches: &[ShareBatch]) {
         for batch in batches {
-            self.add(batch);
+            let offsets = self.add(batch);
             if batch.key != RecordKey::Unread {
-                let runs = self.runs.range_mut(batch.first_offset..=batch.last_offset);
+                let runs = self.runs.range_mut(offsets);
                 // A record that a consumer has keeps its key, even if compaction has removed it.
                 let runs = runs.filter(|(_, run)| !batch.is_hidden || run.lacks_key());
                 runs.for_each(|(_, run)| run.key = batch.key);

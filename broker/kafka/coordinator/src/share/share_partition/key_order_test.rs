@@ -1,4 +1,4 @@
-//! Random workers on a log that is compacted and trimmed, under leaders that die. The order is turned
+//! Random workers on a log that is compacted and trimmed, under leaders that die and lack memory. The order is turned
 //! on at some point. From then on no record overtakes an unfinished one of its key, every read makes
 //! progress, and in the end all records are finished.
 
@@ -8,11 +8,12 @@ use proptest::prelude::*;
 use strandline_metadata::records::SharePartitionRecord;
 
 use super::*;
-use crate::share::{AcknowledgedBatch, Acknowledgement, AcquireLimit, ShareLimits};
+use crate::share::{AcknowledgedBatch, Acknowledgement, AcquireLimit, Member, ShareLimits};
 
 const LIMITS: ShareLimits = ShareLimits {
     deliveries: 4,
     records: 30,
+    lock: LOCK,
     release_delay: Duration::from_secs(5),
     release_delay_max: Duration::from_secs(15),
     has_dead_letter_queue: true,
@@ -30,6 +31,7 @@ enum Step {
     WriteDeadLetters,
     Compact { offset: i64 },
     Trim { offsets: i64 },
+    Afford { records: i64 },
     Die,
     TurnOn,
 }
@@ -43,6 +45,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => Just(Step::WriteDeadLetters),
         3 => (0..END).prop_map(|offset| Step::Compact { offset }),
         1 => (0..4_i64).prop_map(|offsets| Step::Trim { offsets }),
+        1 => (1..40_i64).prop_map(|records| Step::Afford { records }),
         1 => Just(Step::Die),
         3 => Just(Step::TurnOn),
     ]
@@ -73,7 +76,11 @@ impl World {
         };
         let limits = ShareLimits { is_ordered: false, ..LIMITS };
         Self {
-            partition: SharePartition::from_record(&SharePartitionRecord::default(), limits),
+            partition: SharePartition::from_record(
+                &SharePartitionRecord::default(),
+                limits,
+                Duration::ZERO,
+            ),
             log: (0..).zip(keys).map(key).collect(),
             log_start: 0,
             has: BTreeMap::new(),
@@ -103,16 +110,22 @@ impl World {
     }
 
     fn fetch(&mut self, member: u8, records: i64, batches: usize) {
-        let Some(from) = self.partition.fetch_offset().filter(|from| *from < END) else { return };
+        let id = Member::new(&member.to_string());
+        self.partition.note_reader(id);
+        let Some(from) = self.partition.fetch_offset(Some(id)).filter(|from| *from < END) else {
+            return;
+        };
         assert!(from >= self.log_start, "the log no longer has offset {from}");
         let (batches, amount) =
             (self.read(from, batches), AcquireLimit { records, is_exact: true });
-        let acquired =
-            self.partition.acquire(&member.to_string().into(), self.now + LOCK, &batches, amount);
+        let acquired = self.partition.acquire(id, &batches, amount);
         let offsets: Vec<_> =
             acquired.iter().flat_map(|it| it.first_offset..=it.last_offset).collect();
         if self.partition.is_ordered() {
-            assert!(!offsets.is_empty() || self.partition.fetch_offset() != Some(from), "it spins");
+            assert!(
+                !offsets.is_empty() || self.partition.fetch_offset(Some(id)) != Some(from),
+                "it spins"
+            );
             for offset in &offsets {
                 let key = self.log[offset];
                 let is_before = |(earlier, other): (&i64, &RecordKey)| {
@@ -139,7 +152,7 @@ impl World {
                 for offset in self.has.remove(&member).unwrap_or_default() {
                     let batch = AcknowledgedBatch::new(offset, offset, vec![kind]).unwrap();
                     let done =
-                        self.partition.acknowledge(&member.to_string(), &[batch], self.now + LOCK);
+                        self.partition.acknowledge(Member::new(&member.to_string()), &[batch]);
                     if done.is_ok() && kind == Acknowledgement::Accept {
                         self.finished.insert(offset);
                     }
@@ -157,9 +170,10 @@ impl World {
                 self.log_start = (self.log_start + offsets).min(END);
                 self.log = self.log.split_off(&self.log_start);
             }
+            Step::Afford { records } => self.partition.set_affordable(records),
             Step::Die => {
                 let (record, limits) = (self.partition.to_record(), self.partition.limits);
-                self.partition = SharePartition::from_record(&record, limits);
+                self.partition = SharePartition::from_record(&record, limits, self.now);
             }
             Step::TurnOn => self.partition.set_limits(LIMITS),
         }
@@ -178,7 +192,8 @@ proptest! {
         for step in steps.iter().chain(&[Step::TurnOn, Step::Pass { seconds: 60 }]) {
             world.run(step);
         }
-        for _ in 0..2 * END {
+        for _ in 0..3 * END {
+            world.run(&Step::Pass { seconds: 1 });
             world.run(&Step::Fetch { member: 9, records: 8, batches: 2 });
             world.run(&Step::Acknowledge { member: 9, code: 1 });
             world.run(&Step::WriteDeadLetters);
@@ -210,16 +225,30 @@ fn other_keys_continue_beside_a_slow_one_until_the_window_ends() {
 }
 
 #[test]
-fn a_crash_costs_waiting_records_no_delivery() {
+fn a_new_leader_keeps_a_key_held_and_takes_the_acknowledgement() {
     let mut world = World::new(&[1; 80]);
     let fetch = Step::Fetch { member: 0, records: 9, batches: 2 };
     let accept = Step::Acknowledge { member: 0, code: 1 };
-    for step in [&Step::TurnOn, &fetch, &Step::Die, &fetch] {
+    let other = Step::Fetch { member: 1, records: 9, batches: 2 };
+    for step in [&Step::TurnOn, &fetch, &Step::Die, &other] {
         world.run(step);
     }
-    assert_eq!(world.partition.hold().map(|it| (it.offset, it.deliveries)), Some((0, 2)));
+    assert_eq!(world.partition.hold().map(|it| (it.offset, it.deliveries)), Some((0, 1)));
+    assert!(world.has[&1].is_empty());
     for step in [&accept, &Step::Die, &fetch] {
         world.run(step);
     }
     assert_eq!(world.partition.hold().map(|it| (it.offset, it.deliveries)), Some((1, 1)));
+}
+
+#[test]
+fn the_memory_of_a_window_follows_what_is_affordable() {
+    let mut world = World::new(&Vec::from_iter(1..81));
+    for step in [Step::TurnOn, Step::Afford { records: 7 }] {
+        world.run(&step);
+    }
+    world.run(&Step::Fetch { member: 0, records: 100, batches: 4 });
+    assert_eq!((world.partition.runs.len(), world.partition.runs_max()), (7, 7));
+    assert_eq!(world.partition.awaited_for(Member::new("0")), Some(Duration::ZERO));
+    assert_eq!(world.partition.awaited_for(Member::new("1")), None);
 }

@@ -9,6 +9,7 @@ mod modern;
 mod offsets;
 mod operator;
 pub(super) mod producers;
+pub(super) mod queues;
 pub(super) mod readers;
 mod shares;
 mod sizes;

@@ -1,6 +1,7 @@
 //! What an operator does with Kafka's own requests: topics, moves and deletions of records.
 
 use anyhow::Result;
+use strandline_metadata::resource_type;
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -24,7 +25,6 @@ use crate::nodes::plan::{Place, Plan, Topic};
 use crate::simulator::random::{self, millis, one_in, pick};
 
 const TIMEOUT_MS: i32 = 4_000;
-const GROUP_RESOURCE: i8 = 32;
 
 /// Topics that exist already stay as they are.
 pub(super) async fn create_topics(clients: &Clients) {
@@ -34,57 +34,62 @@ pub(super) async fn create_topics(clients: &Clients) {
     let others: Vec<_> =
         others.iter().filter(|it| *it.1).map(|it| Topic::unchecked(it.0)).collect();
     for topic in topics.iter().chain(&others) {
-        let config = |(name, value): &(&str, String)| CreatableTopicConfig {
-            name: (*name).into(),
-            value: Some(value.as_str().into()),
-        };
-        let topics = vec![CreatableTopic {
-            name: topic.name.into(),
-            num_partitions: topic.partitions,
-            replication_factor: 3,
-            configs: topic.configs.iter().map(config).collect(),
-            ..Default::default()
-        }];
-        let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
-        let create = || async {
-            let code = session.send(To::Any, &request, 7).await?.topics[0].error_code;
-            match ErrorCode::from_code(code) {
-                ErrorCode::TopicAlreadyExists => Ok(()),
-                ErrorCode::InvalidReplicationFactor => anyhow::bail!("brokers are down"),
-                _ => check(code),
-            }
-        };
-        session.persist("CreateTopics", create).await;
+        create_topic(&session, topic).await;
     }
     configure_groups(clients, &session).await;
 }
 
-async fn configure_groups(clients: &Clients, session: &Session) {
-    let group = |group: &str, configs: &[(&str, &str)]| {
-        let configs = configs.iter().chain(&[("share.auto.offset.reset", "earliest")]);
-        let config = |(name, value): &(&str, &str)| AlterableConfig {
-            name: (*name).into(),
-            value: Some((*value).into()),
-            ..Default::default()
-        };
-        let configs = configs.map(config).collect();
-        AlterConfigsResource { resource_type: GROUP_RESOURCE, resource_name: group.into(), configs }
+pub(super) async fn create_topic(session: &Session, topic: &Topic) {
+    let config = |(name, value): &(&str, String)| CreatableTopicConfig {
+        name: (*name).into(),
+        value: Some(value.as_str().into()),
     };
+    let topics = vec![CreatableTopic {
+        name: topic.name.into(),
+        num_partitions: topic.partitions,
+        replication_factor: 3,
+        configs: topic.configs.iter().map(config).collect(),
+        ..Default::default()
+    }];
+    let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
+    let create = || async {
+        let code = session.send(To::Any, &request, 7).await?.topics[0].error_code;
+        match ErrorCode::from_code(code) {
+            ErrorCode::TopicAlreadyExists => Ok(()),
+            ErrorCode::InvalidReplicationFactor => anyhow::bail!("brokers are down"),
+            _ => check(code),
+        }
+    };
+    session.persist("CreateTopics", create).await;
+}
+
+async fn configure_groups(clients: &Clients, session: &Session) {
     let dead_letters = [("errors.deadletterqueue.topic.name", shares::DEAD_LETTERS)];
-    let mut resources =
-        vec![group(shares::GROUP, &dead_letters[..clients.plan.has_dead_letters.into()])];
-    resources.extend(clients.ordered_group.map(|ordered| {
-        let isolation =
-            if ordered.is_read_committed { "read_committed" } else { "read_uncommitted" };
-        let configs = [
-            ("share.ordering", "key"),
-            ("share.isolation.level", isolation),
-            ("share.partition.max.record.locks", pick(&["100", "2000"])),
-            ("share.release.delay.ms", pick(&["0", "50"])),
-            ("share.release.delay.max.ms", "400"),
-        ];
-        group(shares::ORDERED_GROUP, &configs)
-    }));
+    configure_group(session, shares::GROUP, &dead_letters[..clients.plan.has_dead_letters.into()])
+        .await;
+    let Some(ordered) = clients.ordered_group else { return };
+    let isolation = if ordered.is_read_committed { "read_committed" } else { "read_uncommitted" };
+    let configs = [
+        ("share.ordering", "key"),
+        ("share.isolation.level", isolation),
+        ("share.partition.max.record.locks", pick(&["100", "2000"])),
+        ("share.release.delay.ms", pick(&["0", "50"])),
+        ("share.release.delay.max.ms", "400"),
+    ];
+    configure_group(session, shares::ORDERED_GROUP, &configs).await;
+}
+
+/// Sets the configs of a share group, which begins at the start of each partition.
+pub(super) async fn configure_group(session: &Session, group: &str, configs: &[(&str, &str)]) {
+    let configs = configs.iter().chain(&[("share.auto.offset.reset", "earliest")]);
+    let config = |(name, value): &(&str, &str)| AlterableConfig {
+        name: (*name).into(),
+        value: Some((*value).into()),
+        ..Default::default()
+    };
+    let (resource_name, configs) = (group.into(), configs.map(config).collect());
+    let resources =
+        vec![AlterConfigsResource { resource_type: resource_type::GROUP, resource_name, configs }];
     let request = IncrementalAlterConfigsRequest { resources, ..Default::default() };
     let alter = || async {
         let responses = session.send(To::Any, &request, 1).await?.responses;
@@ -119,7 +124,11 @@ async fn reassign(clients: &Clients, session: &Session, place: Place) -> Result<
 }
 
 /// The leadership often returns to a broker that has had it a moment ago.
-async fn change_leader(clients: &Clients, session: &Session, place: Place) -> Result<()> {
+pub(super) async fn change_leader(
+    clients: &Clients,
+    session: &Session,
+    place: Place,
+) -> Result<()> {
     let registered = clients.insight.registration(place).filter(|it| it.reassignment.is_none());
     let Some(mut replicas) = registered.map(|it| it.replicas.to_vec()) else { return Ok(()) };
     for _ in 0..pick(&[1, 2, 2]) {
