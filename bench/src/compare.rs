@@ -174,6 +174,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("restore", history::restore_rows),
     ("tls", tls::rows),
     ("key-order", key_order::rows),
+    ("share", key_order::without_order),
     ("schemas", schemas::rows),
     ("tables", tables::rows),
     ("upsert", upsert::rows),

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use strandline_harness::wire::Wire;
 use strandline_protocol::Uuid;
 use strandline_protocol::messages::share_fetch_request::{
@@ -17,21 +17,24 @@ use crate::connection::Connection;
 use crate::load::{check, consume_while, create_replicated_topic, frame, set_config};
 use crate::row::{Row, Target};
 use crate::system::System;
-use crate::warm::Running;
+use crate::warm::{self, Pass, Running};
 
 const WORKERS: usize = 16;
 const KEYS: u64 = 1_000;
 const RECORD_BYTES: usize = 1_024;
 const BATCH_RECORDS: usize = 62;
 const POLL_RECORDS: i32 = 20;
+const DEFAULT_POLL_RECORDS: i32 = 500;
 const WORK: Duration = Duration::from_millis(10);
 
-/// More than the workers finish in one measurement, with and without work.
+/// The backlogs with and without work. A measurement ends early if they are finished.
 const BATCHES: usize = 1_000;
 const BATCHES_WITHOUT_WORK: usize = 12_000;
 
 const TIME: Duration = Duration::from_secs(8);
 const TIME_WITHOUT_WORK: Duration = Duration::from_secs(3);
+
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 const GROUP_RESOURCE: i8 = 32;
 const RECORD_LIMIT: i8 = 1;
@@ -43,6 +46,8 @@ struct Queue<'a> {
     topic: &'a str,
     is_ordered: bool,
     work: Duration,
+    /// The most records of a fetch.
+    records: i32,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -66,7 +71,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let cluster = start(run, &run.strandline, true, None)?;
     fill(&cluster, "keys", KEYS, BATCHES)?;
     fill(&cluster, "key", 1, BATCHES)?;
-    let plain = Queue { topic: "keys", is_ordered: false, work: WORK };
+    let plain = Queue { topic: "keys", is_ordered: false, work: WORK, records: POLL_RECORDS };
     let ordered = Queue { is_ordered: true, ..plain };
     let queues = [plain, ordered, Queue { topic: "key", ..ordered }];
     let (mut worked, mut classic) = ([const { Vec::new() }; 3], Vec::new());
@@ -83,7 +88,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
         let ratios: Vec<_> = all.iter().map(Worked::received_per_byte).collect();
         Row::new(metric, "ratio", &ratios, &[], Target::AtMost(2.0))
     };
-    let mut rows = vec![
+    Ok(vec![
         rate(
             "key order: 1,000 keys, against no order",
             &ordered,
@@ -97,32 +102,30 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
         rate("key order: one key", &single, Target::AtLeast(0.0)),
         bytes("key order: bytes received per byte, 1,000 keys", &worked[1]),
         bytes("key order: bytes received per byte, one key", &worked[2]),
-    ];
-    drop(cluster);
-    if !run.other.is_kafka() {
-        rows.push(without_order(run)?);
-    }
-    Ok(rows)
+    ])
 }
 
-/// Workers that do nothing, so that the brokers limit them, in this build and the other.
-fn without_order(run: &Run) -> Result<Row> {
-    let queue = Queue { topic: "keys", is_ordered: false, work: Duration::ZERO };
+/// Workers that do nothing, so that the brokers limit them, in both systems.
+pub(crate) fn without_order(run: &Run) -> Result<Vec<Row>> {
     let prepare = |system: &dyn System| -> Result<Running> {
         let cluster = start(run, system, true, None)?;
-        fill(&cluster, queue.topic, KEYS, BATCHES_WITHOUT_WORK).map(|()| cluster)
+        fill(&cluster, "keys", KEYS, BATCHES_WITHOUT_WORK).map(|()| cluster)
     };
-    let (clusters, mut rates) =
-        ([prepare(&run.strandline)?, prepare(&*run.other)?], [vec![], vec![]]);
-    for round in 0..2 * run.rounds() {
-        for at in [round % 2, 1 - round % 2] {
+    let (clusters, mut groups) = ([prepare(&run.strandline)?, prepare(&*run.other)?], 0);
+    let mut row = |records: i32| {
+        let queue = Queue { topic: "keys", is_ordered: false, work: Duration::ZERO, records };
+        let pass = |at: usize| {
+            groups += 1;
             let worked =
-                queue.measure(&clusters[at], &format!("group-{round}"), TIME_WITHOUT_WORK)?;
-            rates[at].push(worked.rate());
-        }
-    }
-    let metric = "share group without order or work";
-    Ok(Row::new(metric, "1/s", &rates[0], &rates[1], Target::RatioAtLeast(1.0)))
+                queue.measure(&clusters[at], &format!("group-{groups}"), TIME_WITHOUT_WORK)?;
+            Ok(Pass { work: worked.records / 1e6, figure: worked.rate() })
+        };
+        let series = warm::measure(run, &clusters.each_ref(), pass, |_| Ok(()))?;
+        let metric = format!("share group without order or work, {records} records per fetch");
+        let target = Target::RatioAtLeast(if run.other.is_kafka() { 2.0 } else { 1.0 });
+        Ok(series[0].row(&series[1..], &metric, "1/s", |it| &it.figures, target))
+    };
+    [POLL_RECORDS, DEFAULT_POLL_RECORDS].into_iter().map(&mut row).collect()
 }
 
 /// Writes uncompressed records with random keys to the first partition of a new topic, which the first
@@ -171,7 +174,9 @@ impl Queue<'_> {
             topic_id = self.join(leader, group, member)?;
         }
         let started = Instant::now();
-        let work = |member| self.work(leader, request(group, member, topic_id), started + time);
+        let work = |member| {
+            self.work(leader, request(group, member, topic_id, self.records), started + time)
+        };
         let parts: Result<Vec<_>> = std::thread::scope(|scope| {
             let workers: Vec<_> = members.iter().map(|it| scope.spawn(|| work(it))).collect();
             workers.into_iter().map(|worker| worker.join().expect("no worker panics")).collect()
@@ -184,19 +189,33 @@ impl Queue<'_> {
         Ok(sum)
     }
 
-    /// Returns the topic's id. A measurement is shorter than a session, so one heartbeat is enough.
+    /// Returns the topic's id. A measurement is shorter than a session, so no later heartbeat is needed.
     fn join(self, bootstrap: &str, group: &str, member: &str) -> Result<Uuid> {
-        let mut wire = Wire::connect(bootstrap)?;
-        let coordinator = wire.coordinator(group)?;
-        let request = ShareGroupHeartbeatRequest {
+        let mut request = ShareGroupHeartbeatRequest {
             group_id: group.into(),
             member_id: member.into(),
             subscribed_topic_names: Some(vec![self.topic.into()]),
             ..Default::default()
         };
-        let response = Connection::open(&wire.brokers()?[&coordinator])?.call(&request, 1)?;
-        let topic = response.assignment.as_ref().and_then(|it| it.topic_partitions.first());
-        Ok(topic.with_context(|| format!("no assignment: {response:?}"))?.topic_id)
+        let (mut wire, deadline) = (Wire::connect(bootstrap)?, Instant::now() + JOIN_TIMEOUT);
+        // Kafka creates its internal topics first, and assigns a partition once its state is stored.
+        loop {
+            let response = wire.coordinator(group).and_then(|coordinator| {
+                Connection::open(&wire.brokers()?[&coordinator])?.call(&request, 1)
+            });
+            if let Ok(response) = &response
+                && response.error_code == 0
+            {
+                request.member_epoch = response.member_epoch;
+                if let Some(topic) =
+                    response.assignment.iter().flat_map(|it| &it.topic_partitions).next()
+                {
+                    return Ok(topic.topic_id);
+                }
+            }
+            ensure!(Instant::now() < deadline, "no assignment: {response:?}");
+            std::thread::sleep(Duration::from_millis(20));
+        }
     }
 
     /// As Java's consumer, it sends its acknowledgements with its next fetch.
@@ -207,6 +226,13 @@ impl Queue<'_> {
             ensure!(response.error_code == 0, "a share fetch has failed: {response:?}");
             request.share_session_epoch += 1;
             let accepted = &mut request.topics[0].partitions[0].acknowledgement_batches;
+            if accepted.is_empty()
+                && worked.records > 0.0
+                && response.responses.is_empty()
+                && self.work.is_zero()
+            {
+                break;
+            }
             accepted.clear();
             for found in response.responses.iter().flat_map(|topic| &topic.partitions) {
                 let errors = (found.error_code, found.acknowledge_error_code);
@@ -229,15 +255,15 @@ impl Queue<'_> {
     }
 }
 
-fn request(group: &str, member: &str, topic_id: Uuid) -> ShareFetchRequest {
+fn request(group: &str, member: &str, topic_id: Uuid, records: i32) -> ShareFetchRequest {
     ShareFetchRequest {
         group_id: Some(group.into()),
         member_id: Some(member.into()),
         max_wait_ms: 100,
         min_bytes: 1,
         max_bytes: 50 << 20,
-        max_records: POLL_RECORDS,
-        batch_size: POLL_RECORDS,
+        max_records: records,
+        batch_size: records,
         share_acquire_mode: RECORD_LIMIT,
         topics: vec![FetchTopic { topic_id, partitions: vec![FetchPartition::default()] }],
         ..Default::default()
