@@ -26,7 +26,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 const INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A follower is in doubt if it has sent nothing for this long after a push.
+/// A follower is in doubt if it has sent nothing for this long after a push, or after the start of a session.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// How long the probes of a peer fail before it leaves the ISRs, and before it is reported. One that

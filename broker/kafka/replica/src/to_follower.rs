@@ -244,6 +244,10 @@ impl FollowerStream {
             },
             None => None,
         };
+        if answer.is_some() {
+            // Nothing is pushed before the first acknowledgement, so only this shows a cut link.
+            self.meter.lock().expect_frame(self.replication.now());
+        }
         answer.unwrap_or_else(|| {
             self.sessions.lock().remove(&number);
             Answer::Ended

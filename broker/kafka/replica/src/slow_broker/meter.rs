@@ -53,7 +53,7 @@ pub(crate) struct WaitMeter {
     ended: Duration,
     /// The longest recent wait, and when it ended.
     recent: Option<(Duration, Duration)>,
-    /// When the first push since the follower's last frame was sent.
+    /// Since when the follower owes an acknowledgement.
     unanswered_since: Option<Duration>,
 }
 
@@ -68,7 +68,7 @@ impl WaitMeter {
         is_awaited: impl FnOnce() -> bool,
     ) {
         self.pushed += bytes as u64;
-        self.unanswered_since.get_or_insert(now);
+        self.expect_frame(now);
         if now >= self.next_sample && is_awaited() {
             let pieces = (self.pushed - self.confirmed).div_ceil(TIMED_BYTES).max(1);
             let pieces = u32::try_from(pieces).unwrap_or(u32::MAX);
@@ -83,6 +83,11 @@ impl WaitMeter {
             });
             self.next_sample = now + SAMPLE_INTERVAL;
         }
+    }
+
+    /// The follower is sent something that it acknowledges.
+    pub(crate) fn expect_frame(&mut self, now: Duration) {
+        self.unanswered_since.get_or_insert(now);
     }
 
     /// A frame has come, with the durable `ends` of some sessions.
@@ -108,7 +113,7 @@ impl WaitMeter {
         self.samples.retain(|sample| sample.session != session);
     }
 
-    /// How long the follower has sent nothing although it has got records.
+    /// How long the follower has sent nothing although it owes an acknowledgement.
     pub(crate) fn silence(&self, now: Duration) -> Duration {
         self.unanswered_since.map_or(Duration::ZERO, |since| now.saturating_sub(since))
     }
