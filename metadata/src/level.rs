@@ -106,6 +106,8 @@ pub const SLOW_BROKERS: i32 = 10;
 pub const FORGET_PASSES_TABLES: i32 = 10;
 /// Share partitions are stored as changes, with their locks and delays, and a tenant's restore keeps their runs.
 pub const SHARE_CHANGES: i32 = 10;
+/// Queues can be paused and repaired, and have workers that use HTTP.
+pub const QUEUES: i32 = 10;
 /// A group that has only configs counts towards the limit of its tenant.
 pub const CONFIGURED_GROUPS: i32 = 10;
 

@@ -56,6 +56,7 @@ pub use error::{LogErasureError, MetadataError, ProposeError, StaleMetadata};
 pub use fatal::EXIT_STATUS;
 pub use image::link_state::LINK_DELETED_PREFIX;
 pub use image::link_state::{CutoverRequest, LinkNote, LinkNoteKind, LinkPhase, LinkState};
+pub use image::offset_expiration::RETURNED_MARK;
 pub use image::operations::StoredOperation;
 pub use image::protection;
 pub use image::schemas::{

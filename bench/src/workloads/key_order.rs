@@ -3,6 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+use strandline_harness::http;
 use strandline_harness::wire::Wire;
 use strandline_protocol::Uuid;
 use strandline_protocol::messages::share_fetch_request::{
@@ -16,7 +18,7 @@ use crate::compare::Run;
 use crate::connection::Connection;
 use crate::load::{check, consume_while, create_replicated_topic, frame, set_config};
 use crate::row::{Row, Target};
-use crate::system::System;
+use crate::system::{System, node_admin_address};
 use crate::warm::{self, Pass, Running};
 
 const WORKERS: usize = 16;
@@ -74,12 +76,13 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let plain = Queue { topic: "keys", is_ordered: false, work: WORK, records: POLL_RECORDS };
     let ordered = Queue { is_ordered: true, ..plain };
     let queues = [plain, ordered, Queue { topic: "key", ..ordered }];
-    let (mut worked, mut classic) = ([const { Vec::new() }; 3], Vec::new());
+    let (mut worked, mut classic, mut http) = ([const { Vec::new() }; 3], Vec::new(), Vec::new());
     for round in 0..run.rounds() {
         for at in (round..round + queues.len()).map(|at| at % queues.len()) {
             worked[at].push(queues[at].measure(&cluster, &format!("group-{round}-{at}"), TIME)?);
         }
         classic.push(classic_rate(&cluster)?);
+        http.push(http_rate(&cluster, &format!("http-{round}"))?);
     }
     let [plain, ordered, single] =
         worked.each_ref().map(|all| all.iter().map(Worked::rate).collect::<Vec<_>>());
@@ -98,6 +101,11 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             "key order: against a classic group",
             &ordered,
             Target::OfLimitAtLeast(10.0, &classic),
+        ),
+        rate(
+            "key order: over HTTP, against Kafka's protocol",
+            &http,
+            Target::OfLimitAtLeast(0.5, &ordered),
         ),
         rate("key order: one key", &single, Target::AtLeast(0.0)),
         bytes("key order: bytes received per byte, 1,000 keys", &worked[1]),
@@ -158,6 +166,53 @@ fn classic_rate(cluster: &Running) -> Result<f64> {
         started.elapsed() < TIME / 4
     })?;
     Ok(done as f64 / started.elapsed().as_secs_f64())
+}
+
+/// The workers of an ordered queue, spread over the admin ports of all brokers.
+fn http_rate(cluster: &Running, queue: &str) -> Result<f64> {
+    let post = |worker: usize, path: &str, body: Value| -> Result<Value> {
+        let address = node_admin_address(cluster.dir.path(), worker % cluster.brokers.len())?;
+        let (status, text) = http::request(
+            &address,
+            &format!("POST /v1/queues{path}"),
+            &body.to_string(),
+            JOIN_TIMEOUT,
+        )?;
+        ensure!(status < 300, "status {status}: {text}");
+        Ok(serde_json::from_str(&text)?)
+    };
+    post(0, "", json!({ "queue": queue, "topic": "keys", "ordered": true }))?;
+    let started = Instant::now();
+    let work = |worker| -> Result<f64> {
+        let mut done = 0;
+        while started.elapsed() < TIME {
+            let received = post(
+                worker,
+                &format!("/{queue}/receive"),
+                json!({ "max_records": POLL_RECORDS, "wait_ms": 100 }),
+            )?;
+            let receipts: Vec<_> = received["records"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(|it| &it["receipt"])
+                .collect();
+            if !receipts.is_empty() {
+                receipts.iter().for_each(|_| std::thread::sleep(WORK));
+                let answer =
+                    post(worker, &format!("/{queue}/acknowledge"), json!({ "accept": receipts }))?;
+                ensure!(answer["refused"] == json!([]), "{answer}");
+                done += receipts.len();
+            }
+        }
+        Ok(done as f64)
+    };
+    let done: Result<f64> = std::thread::scope(|scope| {
+        let workers: Vec<_> =
+            (0..WORKERS).map(|worker| scope.spawn(move || work(worker))).collect();
+        workers.into_iter().map(|worker| worker.join().expect("no worker panics")).sum()
+    });
+    Ok(done? / started.elapsed().as_secs_f64())
 }
 
 impl Queue<'_> {

@@ -7,7 +7,8 @@
 //! | consumer group with member epochs | those of topics that no member reads | the commit |
 //! | any other | none | |
 //!
-//! A commit of an old request version brings its own time to live, which replaces the retention.
+//! A commit of an old request version brings its own time to live, which replaces the retention. The
+//! offsets that record which dead letters were put back never expire.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +24,9 @@ use crate::records::GroupRecord;
 
 /// `GroupRecord::state` of a group whose members have their assignments.
 const STABLE: i8 = 2;
+
+/// Begins the metadata of the offsets that record which dead letters were put back (lasting).
+pub const RETURNED_MARK: &str = "strandline.returned=";
 
 /// Decides which offsets expire at a given time.
 #[derive(Debug, Clone, Copy)]
@@ -87,6 +91,9 @@ impl OffsetExpiration<'_> {
                 topic.is_some_and(|topic| names.contains(topic.name.as_str()))
             }
         };
+        if self.topology.level >= level::QUEUES && offset.metadata().starts_with(RETURNED_MARK) {
+            return false;
+        }
         // What is decided next may go back to it.
         let is_pending = level::allows(self.topology.level, level::ORDERED_OFFSETS)
             && group.has_pending(topic_id, offset.partition);

@@ -41,6 +41,7 @@ const HOLD_MS_MIN: u64 = 10_000;
 #[derive(Debug, Default)]
 pub struct Evidence {
     pub now_ms: i64,
+    pub is_paused: bool,
     pub members: Vec<Participant>,
     pub partitions: Vec<PartitionEvidence>,
     /// Newest first.
@@ -77,6 +78,11 @@ pub struct OpenTransaction {
 
 /// The findings, the most likely cause first.
 pub fn diagnose(evidence: &Evidence) -> Vec<Finding> {
+    if evidence.is_paused {
+        let (message, advice) =
+            ("The queue is paused.", "Resume it with `strandline queue resume`.");
+        return vec![finding(Cause::Paused, None, message.to_owned(), advice)];
+    }
     let mut findings = evidence.quotas();
     findings.extend(evidence.flapping_members());
     findings.extend(evidence.blocked_rebalance());
@@ -265,24 +271,32 @@ impl Evidence {
         let HeldPartition { partition, offset, deliveries, waiting, .. } = hold;
         let (topic, age) = (self.label(&hold.topic), span(Duration::from_millis(hold.age_ms)));
         let (others, remedy) = match hold.is_window_full {
+            true if hold.lacks_memory => (
+                "All later records wait too, because the broker has no memory for a larger window.",
+                " The operator can raise `memory`.",
+            ),
             true => (
-                "Other keys wait too, because share.partition.max.record.locks is reached.",
+                "All later records wait too, because share.partition.max.record.locks is reached.",
                 " If one key has most of the records, more workers do not help.",
             ),
-            false => ("Other keys continue.", ""),
+            false => ("Other records continue.", ""),
         };
         let message = format!(
             "Offset {offset} holds back {topic}-{partition}. It has been the oldest unfinished record \
              for {age} (deliveries: {deliveries}, records waiting for it: {waiting}). {others}"
         );
-        let cause = if hold.is_dead_letter {
-            "It waits for the dead-letter queue. `strandline cluster status` says if that is failing."
-                .to_owned()
+        let cause = if let Some(problem) = &hold.dead_letter_problem {
+            format!("It waits for the dead-letter queue, which cannot be written: {problem}.")
+        } else if hold.is_dead_letter {
+            "It waits for the dead-letter queue.".to_owned()
         } else if hold.delay_ms > 0 {
             let delay = span(Duration::from_millis(hold.delay_ms));
-            format!("A worker has released it, and share.release.delay.ms ends in {delay}.")
+            format!(
+                "A worker has released it, and share.release.delay.ms ends in {delay}. `strandline queue retry` ends it now."
+            )
         } else {
-            "Check why the workers do not finish that record.".to_owned()
+            "Check why the workers do not finish that record, or use `strandline queue skip`."
+                .to_owned()
         };
         let advice = format!(
             "{cause} Unless compaction has removed it, `strandline consume {topic} --partition \
@@ -367,9 +381,19 @@ impl Evidence {
 impl PartitionEvidence {
     fn lasting_hold(&self) -> Option<&HeldPartition> {
         let is_lasting = |hold: &&HeldPartition| {
-            hold.is_window_full || (hold.waiting > 0 && hold.age_ms >= HOLD_MS_MIN)
+            let is_old = hold.age_ms >= HOLD_MS_MIN;
+            // These are no fault of the workers, so they count without any.
+            let is_waiting = hold.delay_ms >= HOLD_MS_MIN
+                || hold.dead_letter_problem.is_some()
+                || (hold.is_dead_letter && is_old);
+            // A busy group without order fills its window all the time.
+            let holds_back = match hold.waiting > 0 || hold.delay_ms > 0 {
+                true => hold.is_window_full || is_old,
+                false => hold.is_window_full && is_old,
+            };
+            is_waiting || (holds_back && self.is_read)
         };
-        self.hold.as_ref().filter(is_lasting).filter(|_| self.is_read)
+        self.hold.as_ref().filter(is_lasting)
     }
 
     fn locate(&self, finding: Finding) -> Finding {

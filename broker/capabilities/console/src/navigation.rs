@@ -26,6 +26,7 @@ pub(crate) const SECTIONS: &[Section] = &[
     Section { name: "Overview", path: "/", is_offered: |_| true },
     Section { name: "Topics", path: "/console/topics", is_offered: |_| true },
     Section { name: "Groups", path: "/console/groups", is_offered: |_| true },
+    Section { name: "Queues", path: "/console/queues", is_offered: |_| true },
     Section {
         name: "Clients",
         path: "/console/clients",

@@ -141,15 +141,24 @@ impl TransactionalProducer {
         if !offsets.is_empty() {
             self.add_offsets(group, offsets, metadata).await?;
         }
+        self.end().await
+    }
+
+    /// Commits the transaction with what was sent and added.
+    ///
+    /// # Errors
+    /// As [`Self::commit`].
+    pub async fn end(&mut self) -> Result<(), ClientError> {
         let request = EndTxnRequest {
             transactional_id: self.id.clone(),
             producer_id: self.producer_id,
             producer_epoch: self.producer_epoch,
             committed: true,
         };
-        self.coordinated(async |coordinator| {
+        let request = &request;
+        self.coordinated(|coordinator| async move {
             let version = coordinator.version::<EndTxnRequest>()?.min(END_VERSION);
-            Ok(coordinator.request_at(&request, version).await?.error_code)
+            Ok(coordinator.request_at(request, version).await?.error_code)
         })
         .await?;
         self.open.clear();
@@ -167,10 +176,11 @@ impl TransactionalProducer {
             }],
             ..Default::default()
         };
-        self.coordinated(async |coordinator| {
+        let request = &request;
+        self.coordinated(|coordinator| async move {
             let version =
                 coordinator.version::<AddPartitionsToTxnRequest>()?.min(ADD_PARTITIONS_VERSION);
-            let answer = coordinator.request_at(&request, version).await?;
+            let answer = coordinator.request_at(request, version).await?;
             let topics = answer.results_by_topic_v3_and_below.iter();
             let mut codes = topics.flat_map(|topic| &topic.results_by_partition);
             Ok(codes.next().map_or(answer.error_code, |result| result.partition_error_code))
@@ -178,7 +188,11 @@ impl TransactionalProducer {
         .await
     }
 
-    async fn add_offsets(
+    /// Adds to the transaction how far `group` has read, each offset with `metadata`.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn add_offsets(
         &self,
         group: &str,
         offsets: &Offsets,
@@ -190,10 +204,11 @@ impl TransactionalProducer {
             producer_epoch: self.producer_epoch,
             group_id: group.into(),
         };
-        self.coordinated(async |coordinator| {
+        let request = &request;
+        self.coordinated(|coordinator| async move {
             let version = coordinator.version::<AddOffsetsToTxnRequest>()?;
             let version = version.min(ADD_OFFSETS_VERSION);
-            Ok(coordinator.request_at(&request, version).await?.error_code)
+            Ok(coordinator.request_at(request, version).await?.error_code)
         })
         .await?;
         let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
@@ -231,13 +246,13 @@ impl TransactionalProducer {
     }
 
     /// Asks the coordinator of this producer until it agrees.
-    async fn coordinated(
+    async fn coordinated<F: Future<Output = Result<i16, ClientError>>>(
         &self,
-        ask: impl AsyncFn(&Connection) -> Result<i16, ClientError>,
+        ask: impl Fn(Arc<Connection>) -> F,
     ) -> Result<(), ClientError> {
         retry(|| async {
             let coordinator = self.client.transaction_coordinator(&self.id).await?;
-            check(ask(&coordinator).await?, || format!("transaction of `{}`", self.id))
+            check(ask(coordinator).await?, || format!("transaction of `{}`", self.id))
         })
         .await
     }

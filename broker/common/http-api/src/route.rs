@@ -121,6 +121,11 @@ impl Route {
         self.method != Method::Get
     }
 
+    /// Whether it is the work of a consumer. That has no audit line, and ends when its client disconnects.
+    pub fn is_work(&self) -> bool {
+        matches!(self.name, Name::ReceiveRecords | Name::AcknowledgeRecords)
+    }
+
     pub(crate) fn errors(&self) -> impl Iterator<Item = Code> {
         use Code as C;
         const COMMON: [Code; 6] = [

@@ -54,6 +54,40 @@ routes! {
         ResetGroupOffsets: Post "/v1/groups/{group}/offsets" => 200 Reset,
             needs [Read Topic(topic), Read Group(group)], audit [group, topic, to],
             errors [NotFound, Conflict], seconds 600;
+        ListGroupConfigs: Get "/v1/group-configs" => 200 Page<GroupConfigs>,
+            needs [Describe AnyGroup], audit [];
+        AlterGroupConfigs: Patch "/v1/groups/{group}/configs" => 204 (),
+            needs [AlterConfigs Group(group)], audit [group, configs], errors [Conflict];
+    }
+    "Queues" {
+        ListQueues: Get "/v1/queues" => 200 Page<QueueSummary>,
+            needs [Describe AnyGroup], audit [], errors [NotFound];
+        CreateQueue: Post "/v1/queues" => 201 Queue,
+            needs [Read Group(queue), AlterConfigs Group(queue)], audit [queue, topic, ordered, configs],
+            errors [NotFound, Conflict];
+        GetQueue: Get "/v1/queues/{queue}" => 200 Queue,
+            needs [Describe Group(queue)], audit [queue], errors [NotFound];
+        DeleteQueue: Delete "/v1/queues/{queue}" => 204 (),
+            needs [AlterConfigs Group(queue), Delete Group(queue)], audit [queue],
+            errors [NotFound, Conflict];
+        PauseQueue: Post "/v1/queues/{queue}/pause" => 204 (),
+            needs [AlterConfigs Group(queue)], audit [queue], errors [NotFound, Conflict];
+        ResumeQueue: Post "/v1/queues/{queue}/resume" => 204 (),
+            needs [AlterConfigs Group(queue)], audit [queue], errors [NotFound, Conflict];
+        SkipRecord: Post "/v1/queues/{queue}/skip" => 200 SkippedRecord,
+            needs [Read Group(queue)], audit [queue, topic, partition, offset],
+            errors [NotFound, Conflict];
+        RetryRecord: Post "/v1/queues/{queue}/retry" => 204 (),
+            needs [Read Group(queue)], audit [queue, topic, partition, offset],
+            errors [NotFound, Conflict];
+        ListDeadLetters: Get "/v1/queues/{queue}/dead-letters" => 200 Page<DeadLetter>,
+            needs [Read Group(queue)], audit [queue], errors [NotFound, Conflict];
+        ReturnDeadLetters: Post "/v1/queues/{queue}/dead-letters/return" => 200 ReturnedDeadLetters,
+            needs [Read Group(queue)], audit [queue, ids, max_records], errors [NotFound, Conflict];
+        ReceiveRecords: Post "/v1/queues/{queue}/receive" => 200 ReceivedRecords,
+            needs [Read Group(queue)], audit [queue], errors [NotFound, Conflict];
+        AcknowledgeRecords: Post "/v1/queues/{queue}/acknowledge" => 200 AcknowledgedRecords,
+            needs [Read Group(queue)], audit [queue], errors [NotFound, Conflict];
     }
     "Activity" {
         ListGroupLags: Get "/v1/group-lags" => 200 Page<GroupLag>,

@@ -139,6 +139,30 @@ pub const DECLARED: &[Declared] = &[
         "Offsets that a group has not committed yet, with or without members, for the groups that \
          this broker coordinates; updated every 10 s",
     ),
+    gauge(
+        "queue_waiting",
+        "group",
+        "Offsets of a queue that wait for a worker. Its coordinator updates the queue's metrics every 10 s",
+    ),
+    gauge("queue_in_flight", "group", "Records of a queue that workers have"),
+    gauge("queue_delayed", "group", "Records of a queue that wait for their retry"),
+    gauge(
+        "queue_dead",
+        "group",
+        "Dead letters of a queue that were not put back, or are not written yet",
+    ),
+    gauge(
+        "queue_redeliveries",
+        "group",
+        "Repeated deliveries of the unfinished records of a queue",
+    ),
+    gauge(
+        "queue_oldest_age_seconds",
+        "group",
+        "Age of the oldest unfinished record of a queue, by its timestamp",
+    ),
+    gauge("queue_workers", "group", "Kafka workers of a queue"),
+    gauge("queue_paused", "group", "1 if a queue is paused"),
     gauge("telemetry_series", "", "Series that clients have pushed, shown as kafka_client_*"),
     counter(
         "telemetry_dropped_series",

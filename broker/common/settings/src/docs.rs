@@ -187,13 +187,13 @@ mod tests {
     }
 
     /// After a rollback, the previous release could not change a topic or group with such a config.
-    /// The first one needs a check of the cluster's level in AlterConfigs, CreateTopics and links.
+    /// It needs a check of the cluster's level in AlterConfigs, as `share.paused` has, or in CreateTopics and links.
     #[test]
     fn no_config_of_topics_or_groups_is_newer_than_the_previous_release() {
         let words =
             ["Topics", "Groups"].into_iter().flat_map(contents).flat_map(str::split_whitespace);
         for (name, level) in words.filter_map(|word| word.split_once(':')) {
-            assert!(level.parse::<i32>().unwrap() <= 9, "{name}");
+            assert!(level.parse::<i32>().unwrap() <= 9 || name == "share.paused", "{name}");
         }
     }
 

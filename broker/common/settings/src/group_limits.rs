@@ -94,7 +94,7 @@ settings! {
         };
     GROUP_SHARE_MAX_RECORD_LOCK_DURATION_MS: i32 = BrokerStatic(Same) "group.share.max.record.lock.duration.ms",
         "The highest share.record.lock.duration.ms that can be set for a group." {
-            default: Fallback::Text("60000"),
+            default: Fallback::Text("43200000"),
             unit: Unit::Milliseconds,
             validator: Validator::AtLeast(0),
         };

@@ -88,7 +88,7 @@ settings! {
     GROUP_SHARE_DELIVERY_COUNT_LIMIT: i32 = Group "share.delivery.count.limit",
         "Maximum number of delivery attempts for a record in a share group." {
             default: Fallback::Text("5"),
-            validator: Validator::Between(2, 10),
+            validator: Validator::Between(2, 1_000),
             synonyms: &["group.share.delivery.count.limit"],
         };
     GROUP_SHARE_HEARTBEAT_INTERVAL_MS: i32 = Group "share.heartbeat.interval.ms",
@@ -115,7 +115,7 @@ settings! {
         "How long a share consumer holds a record before it goes to another one." {
             default: Fallback::Text("30000"),
             unit: Unit::Milliseconds,
-            validator: Validator::Between(1_000, 3_600_000),
+            validator: Validator::Between(1_000, 43_200_000),
             synonyms: &["group.share.record.lock.duration.ms"],
         };
     GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE: bool = Group "share.renew.acknowledge.enable",
@@ -204,6 +204,10 @@ settings! {
          that partition are finished." {
             default: Fallback::Text("none"),
             validator: Validator::OneOf(&["none", "key"]),
+        };
+    GROUP_SHARE_PAUSED: bool = Group "share.paused",
+        "Whether a share group delivers no records. `strandline queue pause` sets it." {
+            default: Fallback::Text("false"),
         };
     GROUP_DEAD_LETTER_TOPIC: String = Group "errors.deadletterqueue.topic.name",
         "The dead-letter topic for records that a share group rejects or that reach the delivery \

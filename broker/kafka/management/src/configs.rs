@@ -1,4 +1,4 @@
-//! Reads and changes configs of topics and brokers.
+//! Reads and changes configs of topics, groups and brokers.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use strandline_protocol::messages::incremental_alter_configs_request::{
 };
 use strandline_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 use strandline_settings::Setting;
-use strandline_settings::registry::{broker_setting, topic_setting};
+use strandline_settings::registry::{broker_setting, group_setting, topic_setting};
 use strandline_settings::rules::unknown_topic_setting;
 
 use super::answer::check;
@@ -20,9 +20,12 @@ use super::answer::check;
 /// Kafka's numbers of resource types.
 pub const TOPIC: i8 = 2;
 pub const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 /// Kafka's number for the source of a value that is set for one broker.
 const SET_ON_BROKER: i8 = 2;
+/// The same for one group.
+pub(crate) const SET_ON_GROUP: i8 = 8;
 
 /// Kafka's numbers of operations.
 const SET: i8 = 0;
@@ -32,6 +35,7 @@ const DELETE: i8 = 1;
 #[derive(Debug, Clone, Copy)]
 pub enum Owner<'a> {
     Topic(&'a str),
+    Group(&'a str),
     /// One broker, or the default of all.
     Broker(Option<i32>),
 }
@@ -40,6 +44,7 @@ impl Owner<'_> {
     pub fn setting(self, name: &str) -> Option<&'static Setting> {
         match self {
             Self::Topic(_) => topic_setting(name),
+            Self::Group(_) => group_setting(name),
             Self::Broker(_) => broker_setting(name),
         }
     }
@@ -47,6 +52,7 @@ impl Owner<'_> {
     pub(crate) fn resource(self) -> (i8, String) {
         match self {
             Self::Topic(name) => (TOPIC, name.to_owned()),
+            Self::Group(name) => (GROUP, name.to_owned()),
             Self::Broker(id) => (BROKER, id.map(|id| id.to_string()).unwrap_or_default()),
         }
     }
@@ -94,6 +100,7 @@ pub async fn alter_humane(
                 describe(client, owner).await?.iter().any(|config| *config.name == *name);
             let unknown = match owner {
                 Owner::Topic(_) => unknown_topic_setting(&name).to_string(),
+                Owner::Group(_) => format!("Unknown group config name: {name}"),
                 Owner::Broker(_) => format!("Unknown broker config name: {name}"),
             };
             ensure!(is_known, unknown);
@@ -102,7 +109,7 @@ pub async fn alter_humane(
     }
     let (resource_type, name) = owner.resource();
     let what = match owner {
-        Owner::Topic(name) => format!("alter `{name}`"),
+        Owner::Topic(name) | Owner::Group(name) => format!("alter `{name}`"),
         Owner::Broker(_) => "alter the broker settings".to_owned(),
     };
     alter(client, resource_type, &name, changes, validate_only, &what).await

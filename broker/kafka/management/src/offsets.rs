@@ -22,6 +22,7 @@ use strandline_protocol::messages::{
 };
 
 use crate::answer::check;
+use crate::configs::{self, Owner, SET_ON_GROUP};
 use crate::coordinator::at_coordinator;
 use crate::groups;
 use crate::timestamp::timestamp;
@@ -163,22 +164,58 @@ pub struct Change {
     pub after: i64,
     /// The [`range`] of the partition.
     pub range: Range<i64>,
+    /// For a share group, the offsets that it has left.
+    unfinished: Option<i64>,
 }
 
-async fn is_share(client: &Client, group: &str) -> Result<bool> {
-    let coordinator = client.coordinator(group).await?;
-    Ok(groups::share(&coordinator, group).await?.is_some())
-}
-
-/// The committed offsets of a group, or the start offsets of a share group.
-async fn positions(client: &Client, group: &str) -> Result<Offsets> {
-    if !is_share(client, group).await? {
-        return committed(client, group).await;
+impl Change {
+    /// At most this many records that a share group has finished are delivered again, because a
+    /// reset forgets what is finished after the new offset.
+    pub fn repeats(&self) -> i64 {
+        let (Some(before), Some(unfinished)) = (self.before, self.unfinished) else { return 0 };
+        let before = before.clamp(self.range.start, self.range.end);
+        let finished = (self.range.end - before - unfinished).max(0) + (before - self.after).max(0);
+        finished.min(self.range.end - self.after)
     }
-    Ok(share_offsets(client, group)
+}
+
+/// The warning for a reset that delivers finished records again.
+pub fn repeat_warning<'a>(changes: impl IntoIterator<Item = &'a Change>) -> Option<String> {
+    let repeats: i64 = changes.into_iter().map(Change::repeats).sum();
+    (repeats > 0).then(|| {
+        format!("up to {repeats} finished records are delivered again; `strandline queue skip` skips one record without that")
+    })
+}
+
+/// Also true for a group that does not exist yet, but has the configs of a share group.
+async fn is_share(client: &Client, group: &str) -> Result<bool> {
+    if groups::share(&*client.coordinator(group).await?, group).await?.is_some() {
+        return Ok(true);
+    }
+    // A user who may not read them, or an older broker, gives no reason to expect a share group.
+    let configs = configs::describe(client, Owner::Group(group)).await.unwrap_or_default();
+    let mut set = configs.iter().filter(|config| config.config_source == SET_ON_GROUP);
+    Ok(set.any(|config| is_queue_config(&config.name))
+        && committed(client, group).await?.is_empty())
+}
+
+/// Whether only share groups use a config of a group.
+pub fn is_queue_config(name: &str) -> bool {
+    name.starts_with("share.") || name.starts_with("errors.deadletterqueue.")
+}
+
+/// The committed offsets of a group, or the start offsets of a share group with what it has left.
+async fn positions(
+    client: &Client,
+    group: &str,
+) -> Result<BTreeMap<(String, i32), (i64, Option<i64>)>> {
+    if groups::share(&*client.coordinator(group).await?, group).await?.is_some() {
+        return share_offsets(client, group).await;
+    }
+    Ok(committed(client, group)
         .await?
         .into_iter()
-        .map(|(at, (start, _))| (at, start))
+        .map(|(at, offset)| (at, (offset, None)))
         .collect())
 }
 
@@ -204,8 +241,8 @@ pub async fn plan_reset(
             // A record may have arrived since.
             None => to.offset(client, topic, partition, range.clone()).await?,
         };
-        let before = before.get(&(topic.to_owned(), partition)).copied();
-        plan.push(Change { partition, before, after, range });
+        let (before, unfinished) = before.get(&(topic.to_owned(), partition)).copied().unzip();
+        plan.push(Change { partition, before, after, range, unfinished: unfinished.flatten() });
     }
     Ok(plan)
 }
@@ -217,16 +254,27 @@ pub async fn reset(
     topic: &str,
     offsets: &[(i32, i64)],
 ) -> Result<()> {
-    at_coordinator(|| reset_once(client, group, topic, offsets)).await
+    let is_share = at_coordinator(|| is_share(client, group)).await?;
+    at_coordinator(|| reset_once(client, (group, is_share), topic, offsets)).await
 }
 
-async fn reset_once(
+/// The same, and a group that does not exist becomes a share group.
+pub async fn reset_share_group(
     client: &Client,
     group: &str,
     topic: &str,
     offsets: &[(i32, i64)],
 ) -> Result<()> {
-    let codes = match is_share(client, group).await? {
+    at_coordinator(|| reset_once(client, (group, true), topic, offsets)).await
+}
+
+async fn reset_once(
+    client: &Client,
+    (group, is_share): (&str, bool),
+    topic: &str,
+    offsets: &[(i32, i64)],
+) -> Result<()> {
+    let codes = match is_share {
         true => alter_share_offsets(client, group, topic, offsets).await?,
         false => commit(client, group, topic, offsets).await?,
     };

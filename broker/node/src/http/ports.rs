@@ -178,6 +178,7 @@ fn admin_routes(process: &Arc<Process>, guard: &Guard) -> Router {
         .route("/readyz", get(probes::ready))
         .route("/readyz/synced", get(probes::synced))
         .route("/metrics", get(metrics_text))
+        .route("/metrics/queues", get(queue_metrics))
         .route("/version", get(|| async { concat!(env!("CARGO_PKG_VERSION"), "\n") }))
         .route("/v1/openapi.json", get(|| async { Json(openapi()) }))
         .with_state(Arc::clone(process));
@@ -239,12 +240,27 @@ fn serve(process: &Process, listener: AdminListener, router: Router) {
     });
 }
 
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// The queues of the whole cluster that the sender may see, so that a tenant can scrape its own.
+async fn queue_metrics(
+    Extension(client): Extension<strandline_admin_api::Client>,
+) -> axum::response::Response {
+    match client.all(strandline_admin_api::types::ListQueues::default()).await {
+        Ok(queues) => {
+            ([(header::CONTENT_TYPE, OPEN_METRICS)], strandline_queues::metrics_text(&queues))
+                .into_response()
+        }
+        Err(problem) => v1::failure(&problem),
+    }
+}
+
 async fn metrics_text(
     State(process): State<Arc<Process>>,
     Extension(names): Extension<Names>,
 ) -> impl IntoResponse {
     (
-        [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")],
+        [(header::CONTENT_TYPE, OPEN_METRICS)],
         match names {
             Names::Shown => process.metrics.encode(),
             Names::Hidden => process.metrics.encode_without_names(),

@@ -44,7 +44,7 @@ impl Transport for Session {
             self.authorize(route, &request)?;
             let session = self.clone();
             let handling = async move { session.handle(route, request).await };
-            if !route.is_change() {
+            if !route.is_change() || route.is_work() {
                 return handling.await;
             }
             // A client that disconnects must not get a change without its audit line.
@@ -121,7 +121,7 @@ impl Session {
             self.visitor.record_inspection(tenant, self.visitor.asked().unwrap_or(route.path));
         }
         let is_recorded = match &handled {
-            Ok(_) => route.is_change() && request["dry_run"] != true,
+            Ok(_) => route.is_change() && !route.is_work() && request["dry_run"] != true,
             Err(problem) => problem.code.is_refusal(),
         };
         let accesses = if is_recorded { accesses(route, &request) } else { Vec::new() };

@@ -20,6 +20,7 @@ use strandline_metering::{History, Reporter};
 use strandline_offsets_topic::OffsetsTopic;
 use strandline_operations::Operations;
 use strandline_previews::{PreviewOptions, Previews};
+use strandline_queues::QueueWatch;
 use strandline_repair::{RepairOptions, Repairer};
 use strandline_replica::tier::StoreLocator;
 use strandline_resources::PoolName;
@@ -56,6 +57,7 @@ pub(crate) struct Serving {
     pub(crate) forgetter: Option<Arc<Forgetter>>,
     pub(crate) forwarding: Forwarding,
     pub(crate) lags: Arc<LagWatch>,
+    pub(crate) queues: Arc<QueueWatch>,
     pub(crate) limited_producers: Arc<LimitedProducers>,
     pub(crate) usage_history: History,
     pub(crate) usage_readers: TenantPool,
@@ -106,7 +108,7 @@ impl Serving {
         let forgetter = wiring.forgetter(wiring.erasure(tables.clone()));
         let (links, lags, usage_history) = (wiring.links(), wiring.lags(), wiring.usage());
         let console = wiring.console(acceptors);
-        let gateway = wiring.gateway();
+        let (gateway, queues) = (wiring.gateway(), wiring.queues());
         let limited_producers = wiring.limited_producers();
         wiring.offsets_topic();
         let operations = Operations::new(
@@ -128,6 +130,7 @@ impl Serving {
             forgetter,
             forwarding,
             lags,
+            queues,
             limited_producers,
             usage_history,
             usage_readers: TenantPool::new(USAGE_READERS_MAX),
@@ -198,6 +201,7 @@ fn start_broker(
     let broker = Broker::start(parts, &process.supervisor);
     joined.health.add(Arc::new(broker.groups.clone()));
     joined.health.add(Arc::clone(&broker.dead_letters) as _);
+    joined.health.add(Arc::clone(&broker.shares) as _);
     joined.health.add(Arc::clone(&broker.tenancy) as _);
     joined.health.add(Arc::clone(&broker.manual_moves) as _);
     if process.settings.get(&TENANT_USERS) {
@@ -253,6 +257,19 @@ impl Wiring<'_> {
             original: self.replicas.followed.clone(),
         };
         Gateway::start(options, &self.process.supervisor)
+    }
+
+    fn queues(&self) -> Arc<QueueWatch> {
+        let (process, forwarding) = (self.process, self.forwarding.clone());
+        let queues = Arc::new(QueueWatch::new(
+            (self.joined.metadata.clone(), forwarding.broker.high_watermarks.clone()),
+            Arc::clone(&process.clock),
+            usize::try_from(process.settings.get(&METRICS_SERIES_MAX)).unwrap_or(0),
+            move |tenant| forwarding.forwarder(Identity::Broker { tenant: Tenant::new(tenant) }),
+        ));
+        process.metrics.add_source(Box::new(Arc::clone(&queues)));
+        Arc::clone(&queues).start(&process.supervisor);
+        queues
     }
 
     fn lags(&self) -> Arc<LagWatch> {

@@ -14,7 +14,7 @@ use strandline_protocol::codec::StrBytes;
 use strandline_security::{DEFAULT_MIN_ISR, Operation, Tenant, TopicPolicy, admit_protected};
 use strandline_settings::broker_settings::MIN_INSYNC_REPLICAS;
 use strandline_settings::change::{self, Change, ChangeError};
-use strandline_settings::group_settings::GROUP_DEAD_LETTER_TOPIC;
+use strandline_settings::group_settings::{GROUP_DEAD_LETTER_TOPIC, GROUP_SHARE_PAUSED};
 use strandline_settings::own_settings::BROKER_HELD;
 use strandline_settings::registry::broker_setting;
 use strandline_settings::topic_settings::{CLEANUP_POLICY, LINK_NAME, REMOTE_STORAGE_ENABLE};
@@ -246,6 +246,15 @@ impl Target<'_> {
         }
         super::leader_zones::check(self.topology, &before, &after)?;
         check_dead_letters(self.settings, &before, &after)?;
+        if after.contains_key(GROUP_SHARE_PAUSED.name)
+            && !level::allows(self.topology.level, level::QUEUES)
+        {
+            let error = strandline_metadata::ProposeError::Level {
+                needed: level::QUEUES,
+                level: self.topology.level,
+            };
+            return Err(ApiError::new(ErrorCode::InvalidConfig, error.to_string()));
+        }
         Ok((before, after))
     }
 

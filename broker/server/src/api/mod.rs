@@ -99,6 +99,7 @@ mod share_consumer;
 pub mod share_fetch;
 pub mod share_group_describe;
 pub mod share_group_heartbeat;
+mod share_repairs;
 mod streams_groups;
 pub mod sync_group;
 mod telemetry;

@@ -25,14 +25,16 @@ pub async fn handle(
         error_message: Some(error.message().into()),
         ..ShareAcknowledgeResponse::default()
     };
-    let consumer = ShareConsumer::new(broker, context, request.group_id, request.member_id);
+    let epoch = request.share_session_epoch;
+    let consumer = ShareConsumer::new(broker, context, request.group_id, request.member_id, epoch);
     let consumer = match consumer {
         Ok(consumer) => consumer,
         Err(error) => return failed(error),
     };
     let (group, member_id) = (&consumer.group, &consumer.member_id);
-    let epoch = request.share_session_epoch;
-    let opened = match broker.share_sessions.acknowledge((group, member_id), epoch) {
+    let opened =
+        consumer.has_session.then(|| broker.share_sessions.acknowledge((group, member_id), epoch));
+    let opened = match opened.transpose() {
         Ok(opened) => opened,
         Err(error) => return failed(error),
     };
@@ -50,7 +52,7 @@ pub async fn handle(
     let mut results =
         consumer.acknowledge((broker, context), &mut changes, partitions, renews).await;
     results.extend(changes.store().await);
-    if opened.is_final {
+    if let Some(opened) = opened.filter(|opened| opened.is_final) {
         consumer.release(broker, &opened.partitions);
     }
     respond(broker, context, &consumer, results)

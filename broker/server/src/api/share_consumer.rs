@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strandline_coordinator::share::{
-    AcknowledgedBatch, Acknowledgement, Member, ShareChanges, ShareLimits, ShareSettings,
+    AcknowledgedBatch, Acknowledgement, Member, NO_SESSION, ShareChanges, ShareSettings,
 };
 use strandline_protocol::codec::StrBytes;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_security::{Operation, Resource};
 
+use super::forwarding::NO_CONNECTION;
 use super::topic_ref::TopicRef;
 use super::{Broker, RequestContext, authorization};
 
@@ -26,6 +27,7 @@ pub(super) struct ShareConsumer {
     group_id: StrBytes,
     pub(super) member_id: StrBytes,
     pub(super) member: Member,
+    pub(super) has_session: bool,
     pub(super) settings: ShareSettings,
 }
 
@@ -37,6 +39,7 @@ impl ShareConsumer {
         context: &RequestContext,
         group_id: Option<StrBytes>,
         member_id: Option<StrBytes>,
+        session_epoch: i32,
     ) -> Result<Self, ErrorCode> {
         let group_id = group_id.unwrap_or_default();
         authorization::require(broker, context, Operation::Read, Resource::group(&group_id))?;
@@ -49,13 +52,20 @@ impl ShareConsumer {
         let topology = broker.metadata.topology();
         let tenant = context.tenant.name();
         let settings = ShareSettings::new(&broker.settings, &topology, tenant, &group_id);
-        Ok(Self { group, group_id, member: Member::new(&member_id), member_id, settings })
+        let has_session = session_epoch != NO_SESSION || context.connection_id != NO_CONNECTION;
+        let member =
+            if has_session { Member::new(&member_id) } else { Member::without_session(&member_id) };
+        Ok(Self { group, group_id, member_id, member, has_session, settings })
     }
 
-    /// The limits as they are now: they can change while a fetch waits.
-    pub(super) fn current_limits(&self, broker: &Broker, context: &RequestContext) -> ShareLimits {
+    /// The settings as they are now: they can change while a fetch waits.
+    pub(super) fn current_settings(
+        &self,
+        broker: &Broker,
+        context: &RequestContext,
+    ) -> ShareSettings {
         let (topology, tenant) = (broker.metadata.topology(), context.tenant.name());
-        ShareSettings::new(&broker.settings, &topology, tenant, &self.group_id).limits
+        ShareSettings::new(&broker.settings, &topology, tenant, &self.group_id)
     }
 
     pub(super) fn lock_ms(&self) -> i32 {

@@ -50,6 +50,9 @@ const BYTES_PER_RECORD: usize = 4096;
 /// A fetch that delays its member's acknowledgement waits for this part of the time that the member has had its records.
 const AWAITED_FRACTION: u32 = 4;
 
+/// How often a fetch checks whether its group is still paused.
+const PAUSE_POLL: Duration = Duration::from_millis(250);
+
 /// Results by partition.
 type Results = BTreeMap<TopicPartition, PartitionData>;
 
@@ -61,7 +64,8 @@ pub async fn handle(
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)).min(WAIT_MAX);
     let deadline = Instant::now() + wait;
     let (group_id, member_id) = (request.group_id.take(), request.member_id.take());
-    let consumer = ShareConsumer::new(broker, context, group_id, member_id);
+    let consumer =
+        ShareConsumer::new(broker, context, group_id, member_id, request.share_session_epoch);
     let opened = match &consumer {
         Ok(consumer) => check(&request).and_then(|()| open(broker, context, consumer, &request)),
         Err(error) => Err(*error),
@@ -145,6 +149,9 @@ fn open(
     let topics = request.topics.iter();
     let added = topics
         .flat_map(|topic| topic.partitions.iter().map(|p| key(topic.topic_id, p.partition_index)));
+    if !consumer.has_session {
+        return Ok(Opened { partitions: added.collect(), is_final: false });
+    }
     let topics = request.forgotten_topics_data.iter();
     let forgotten =
         topics.flat_map(|topic| topic.partitions.iter().map(|p| key(topic.topic_id, *p)));
@@ -200,6 +207,7 @@ struct Fetch<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Read {
     Nothing,
+    Paused,
     /// There were records, but other members have them by now, or they are not delivered.
     Taken,
     /// Records or errors.
@@ -252,6 +260,11 @@ impl Fetch<'_> {
             let now = self.broker.clock.monotonic();
             let until = lock_ends.map(|at| Instant::now() + at.saturating_sub(now));
             let until = until.map_or(deadline, |until| until.min(deadline));
+            let until = if read == Read::Paused {
+                deadline.min(Instant::now() + PAUSE_POLL)
+            } else {
+                until
+            };
             tokio::select! {
                 () = wait.woken() => {}
                 () = tokio::time::sleep_until(until) => {}
@@ -305,10 +318,13 @@ impl Fetch<'_> {
     ) -> Read {
         let limits = self.limits();
         let (mut read_from, mut entries) = (Vec::new(), Vec::new());
-        let share_limits = self.consumer.current_limits(self.broker, self.context);
+        let settings = self.consumer.current_settings(self.broker, self.context);
+        if settings.is_paused {
+            return Read::Paused;
+        }
         for (tp, shared) in shares {
             let next = |machine: &mut SharePartition| {
-                machine.set_limits(share_limits);
+                machine.set_limits(settings.limits);
                 machine.note_reader(self.consumer.member);
                 machine.fetch_offset(Some(self.consumer.member))
             };

@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow, ensure};
 use serde::Deserialize;
 
 use crate::yaml::{self, Entries, Item};
-use crate::{acls, certificates, links, plans, quotas, schemas, tenants, topics, users};
+use crate::{acls, certificates, groups, links, plans, quotas, schemas, tenants, topics, users};
 
 /// A parsed file.
 #[derive(Debug)]
@@ -25,6 +25,7 @@ pub(crate) struct Sections {
     pub(crate) users: Option<Entries<users::User>>,
     pub(crate) certificates: Option<Vec<Item<certificates::Certificate>>>,
     pub(crate) topics: Option<Entries<topics::Topic>>,
+    pub(crate) groups: Option<Entries<groups::Group>>,
     pub(crate) schemas: Option<Entries<schemas::Subject>>,
     pub(crate) acls: Option<Vec<Item<acls::Grant>>>,
     pub(crate) quotas: Option<Vec<Item<quotas::Quotas>>>,
@@ -40,14 +41,25 @@ impl Declaration {
             anyhow!("{place}: {}", error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
         })?;
         file.sections = sections.unwrap_or_default();
-        let Sections { plans, tenants, users, certificates, topics, schemas, acls, quotas, links } =
-            &file.sections;
+        let Sections {
+            plans,
+            tenants,
+            users,
+            certificates,
+            topics,
+            groups,
+            schemas,
+            acls,
+            quotas,
+            links,
+        } = &file.sections;
         let named = [
             plans.is_some(),
             tenants.is_some(),
             users.is_some(),
             certificates.is_some(),
             topics.is_some(),
+            groups.is_some(),
             schemas.is_some(),
         ];
         ensure!(

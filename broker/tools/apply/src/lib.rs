@@ -15,6 +15,7 @@ mod certificates;
 mod change;
 mod declaration;
 mod development;
+mod groups;
 mod links;
 mod order;
 mod plans;
@@ -77,6 +78,7 @@ async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> 
         certificates::compare(target, file).await?,
         schemas::compare(target, file).await?,
         topics::compare(target, file).await?,
+        groups::compare(target, file).await?,
         acls,
         quotas::compare(target, file).await?,
         links::compare(target, file).await?,
@@ -122,6 +124,7 @@ pub async fn export(target: Target<'_>) -> Result<Exported> {
             if is_operator { certificates::export(target).await? } else { Value::Null },
         ),
         ("topics", topics::export(target).await?),
+        ("groups", groups::export(target).await?),
         ("schemas", schemas::export(target).await?),
         ("acls", acls::export(target).await?),
         ("quotas", quotas::export(target).await?),

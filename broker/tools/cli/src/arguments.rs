@@ -25,6 +25,7 @@ mod kubernetes;
 mod link;
 mod operation;
 mod produce;
+mod queue;
 mod replay;
 mod restore;
 mod schema;
@@ -50,6 +51,7 @@ pub(super) use self::kubernetes::{KubernetesCommand, Pod, Upgrade};
 pub(super) use self::link::{Failback, Import, Link, LinkCommand, LinkSource};
 pub(super) use self::operation::{Operation, OperationCommand};
 pub(super) use self::produce::{Input, Produce};
+pub(super) use self::queue::{PutBack, Queue, QueueCommand, QueuedRecord, Receipts};
 pub(super) use self::replay::{Bound, Position, Replay};
 pub(super) use self::restore::{Restore, RestorePoint};
 pub(super) use self::schema::{Encoding, Schema, SchemaCommand, SchemaFile, SchemaImport};
@@ -105,6 +107,9 @@ pub(super) enum Command {
     /// List, describe, reset and delete consumer groups; explain why one is slow or stuck
     #[command(after_help = examples::GROUP)]
     Group(Group),
+    /// Create, watch, pause and repair queues, and work on their records
+    #[command(after_help = examples::QUEUE)]
+    Queue(Queue),
     /// List the connected clients with their software, user and rates
     Client(Clients),
     /// Show the busiest topics, the largest lags and the brokers' traffic, updated continuously
@@ -120,12 +125,12 @@ pub(super) enum Command {
     Tenant(Tenant),
     /// Manage plans: the limits and the topic policy of tenants
     Plan(Plan),
-    /// Make topics, schemas, users, ACLs, quotas, plans, tenants and links match a YAML file
+    /// Make topics, group configs, schemas, users, ACLs, quotas, plans, tenants and links match a YAML file
     ///
     /// Prints a plan, changes only what differs, and deletes only with --prune. Exits with status 0
     /// once the cluster matches the file.
     Apply(Apply),
-    /// Print topics, schemas, users, ACLs, quotas, plans, tenants and links as a file for `apply`
+    /// Print topics, group configs, schemas, users, ACLs, quotas, plans, tenants and links as a file for `apply`
     Export(Export),
     /// Create certificates for tests and small installations
     Security(Security),

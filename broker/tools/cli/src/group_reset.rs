@@ -40,6 +40,9 @@ pub(super) async fn run(client: &Client, arguments: &Reset, format: DataFormat) 
             &changes.map(row).collect::<Vec<_>>(),
         )?;
     }
+    if let Some(warning) = offsets::repeat_warning(plans.iter().flat_map(|(_, plan)| plan)) {
+        note(format!("warning: {warning}"));
+    }
     if is_unknown(client, group).await {
         let verb = if arguments.execute { "creates" } else { "would create" };
         note(format!(

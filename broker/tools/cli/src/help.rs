@@ -7,7 +7,7 @@ use super::arguments::Arguments;
 /// The top-level commands by task. clap can only list them under a single heading.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Run", &["dev", "server", "config", "bench", "profile", "completion"]),
-    ("Records", &["topic", "produce", "consume", "group", "schema", "replay", "table"]),
+    ("Records", &["topic", "produce", "consume", "group", "queue", "schema", "replay", "table"]),
     ("Access", &["user", "acl", "quota", "tenant", "plan", "erasure", "security"]),
     ("Migration", &["link", "import", "apply", "export"]),
     ("Backup", &["restore-point", "restore", "tier"]),
@@ -62,6 +62,7 @@ mod tests {
         dev, produce, apply, import, restore, security create-certs, table drop, acl delete,
         topic alter, topic empty, topic delete, topic forget, topic repair,
         schema compatibility, schema delete, schema import, group reset, group delete,
+        queue alter, queue delete, queue skip, queue put-back,
         user create, user rotate, user delete, quota set, quota delete, plan set, plan delete,
         tenant alter, tenant restore, tenant delete, profile set, profile delete,
         link create, link promote, link failback, link delete,
@@ -76,6 +77,8 @@ mod tests {
         topic create, topic list, topic describe, topic clone, topic undelete,
         schema list, schema get, schema register, schema check, schema diff,
         group list, group describe, group explain, user list, acl list, acl allow, acl deny,
+        queue create, queue list, queue describe, queue pause, queue resume, queue retry,
+        queue dead-letters, queue receive, queue accept, queue release, queue reject, queue extend,
         quota list, plan list, plan describe, profile use, profile clear, profile list,
         tenant create, tenant list, tenant describe, tenant usage, tenant suspend, tenant resume,
         link status, link verify, link cutover, restore-point create, restore-point list,

@@ -46,6 +46,7 @@ mod preview;
 mod produce;
 mod profile;
 mod progress;
+mod queue;
 mod quota;
 mod range_notes;
 mod record_format;
@@ -145,6 +146,7 @@ fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Replay(replay) => client(replay::run(replay)),
         Command::Bench(bench) => bench::run(&bench),
         Command::Group(group) => client(group::run(group)),
+        Command::Queue(queue) => client(queue::run(queue)),
         Command::Client(clients) => client(clients::run(clients)),
         Command::Top(top) => client(top::run(top)),
         Command::User(user) => client(user::run(user)),

@@ -74,6 +74,14 @@ pub fn kcat() -> Result<PathBuf> {
     debian::program("kcat", "kcat")
 }
 
+/// `curl` and `jq`.
+///
+/// # Errors
+/// When they can be neither found nor installed.
+pub fn curl_and_jq() -> Result<[PathBuf; 2]> {
+    Ok([debian::program("curl", "curl")?, debian::program("jq", "jq")?])
+}
+
 /// HAProxy, and dnsmasq as its name server.
 ///
 /// # Errors

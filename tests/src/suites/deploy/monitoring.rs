@@ -32,6 +32,8 @@ pub(super) fn check_rules() -> Result<()> {
     )?;
     Cmd::new(promtool()?).dir(dir.path()).args(["check", "rules", "alerts.yml"]).output()?;
     Cmd::new(promtool()?).dir(dir.path()).args(["test", "rules", "test.yml"]).output()?;
+    let queues = workspace::root().join("docs/operations/queue-alerts.yml");
+    Cmd::new(promtool()?).args(["check", "rules"]).arg(queues).output()?;
     let runbook = operations("runbook.md")?;
     let entries: BTreeSet<&str> =
         runbook.lines().filter_map(|line| line.strip_prefix("## ")).collect();

@@ -12,8 +12,10 @@ use super::TIMEOUT;
 
 const QUEUE: &str = "dlq.queue";
 
-pub(super) const BROKER_SETTINGS: &[(&str, &str)] =
-    &[("errors.deadletterqueue.auto.create.topics.enable", "true")];
+pub(super) const BROKER_SETTINGS: &[(&str, &str)] = &[
+    ("errors.deadletterqueue.auto.create.topics.enable", "true"),
+    ("group.share.min.record.lock.duration.ms", "2000"),
+];
 
 pub(super) const GROUP_SETTINGS: &[(&str, &str)] = &[
     ("errors.deadletterqueue.topic.name", QUEUE),

@@ -1,21 +1,22 @@
-//! `share.ordering=key` with real clients, and the example of the manual.
+//! `share.ordering=key` with real clients.
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use strandline_harness::clients::{Client, Delivery, From};
 use strandline_harness::cluster::{Cluster, NODES};
-use strandline_harness::command::Cmd;
 use strandline_harness::wire::Wire;
-use strandline_harness::{tools, workspace};
 
+use super::dead_letters;
 use super::queue::Queue;
-use super::{TIMEOUT, dead_letters};
 use crate::suite::Run;
 
 pub(super) fn check(run: &mut Run, count: u64) -> Result<()> {
     let mut cluster = Cluster::start(&run.dir().join("ordered"), dead_letters::BROKER_SETTINGS)?;
-    run.check("the example of the manual", example(cluster.bootstrap()));
+    run.check(
+        "the manual leads from nothing to a returned dead letter",
+        super::manual::check(run, &cluster),
+    );
     let configs = [dead_letters::GROUP_SETTINGS, &[("share.ordering", "key")]].concat();
     for (client, topic) in [(Client::Java, "java"), (Client::Confluent, "python")] {
         let mut queue = Queue::create(cluster.bootstrap(), topic, count, &configs)?;
@@ -31,6 +32,8 @@ pub(super) fn check(run: &mut Run, count: u64) -> Result<()> {
         run.check(&name, outcome.and_then(|deliveries| in_order(&queue, deliveries)));
         cluster.wait_for_sync()?;
     }
+    let outcome = super::http_workers::check(&mut cluster, count);
+    run.check("HTTP workers keep the order of keys while they and brokers die", outcome);
     Ok(())
 }
 
@@ -53,25 +56,5 @@ fn in_order(queue: &Queue, mut deliveries: Vec<Delivery>) -> Result<()> {
         }
     }
     ensure!(pairs > first.len() / 2, "only {pairs} records follow another of their key");
-    Ok(())
-}
-
-/// Runs the page's program, which has to print what the page says, with the keys in any order.
-fn example(bootstrap: &str) -> Result<()> {
-    let page = std::fs::read_to_string(workspace::root().join("docs/operations/queues.md"))?;
-    let block = |language: &str| {
-        let (_, rest) = page.split_once(&format!("```{language}\n"))?;
-        Some(rest.split_once("```")?.0)
-    };
-    let (program, expected) =
-        block("python").zip(block("text")).context("the page has no example")?;
-    let program = program.replace("localhost:9092", bootstrap);
-    let printed = Cmd::new(tools::python()?).args(["-c", &program]).timeout(TIMEOUT).output()?;
-    let [printed, expected] = [&*printed, expected].map(|text| {
-        let mut lines: Vec<_> = text.lines().collect();
-        lines.sort_by_key(|line| line.split(' ').next());
-        lines
-    });
-    ensure!(printed == expected, "it has printed {printed:?}");
     Ok(())
 }

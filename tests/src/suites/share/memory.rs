@@ -1,10 +1,12 @@
-//! Many ordered queues with full windows stay within `memory`.
+//! Many ordered queues with full windows stay within `memory`, and are listed with few requests.
 
 use anyhow::{Context as _, Result, ensure};
 use strandline_harness::broker::BrokerOptions;
+use strandline_harness::http::metric_sum;
 use strandline_harness::wire::Wire;
 
 use crate::suite::Run;
+use crate::suites::admin::Api;
 use crate::suites::fixtures::share_member::{ACCEPT, ShareMember};
 use crate::suites::fixtures::state::{batch, configure_group, with_client};
 
@@ -39,6 +41,16 @@ pub(super) fn check(run: &Run) -> Result<()> {
         ensure!(last.acquire().await? == [1].into(), "the last queue does not continue");
         Ok(())
     })?;
+    // The samples of the queues' ages are fetches.
+    let requests = |metrics: &str| {
+        let count =
+            |labels| metric_sum(metrics, "strandline_request_duration_seconds_count", labels);
+        count(&[]) - count(&["api=\"Fetch\""])
+    };
+    let before = requests(&broker.metrics()?);
+    let listed = Api::new(broker.admin()).column("/v1/queues", "queue")?.len();
+    let needed = requests(&broker.metrics()?) - before;
+    ensure!(listed == QUEUES && needed < 10.0, "{listed} queues are listed with {needed} requests");
     let peak = broker.process().status_bytes("VmHWM").context("the broker is gone")?;
     ensure!(peak < MEMORY, "the broker has used {peak} bytes");
     broker.stop()

@@ -2,7 +2,9 @@
 //! delivered more often than the limit.
 
 mod dead_letters;
+mod http_workers;
 mod key_order;
+mod manual;
 mod memory;
 mod queue;
 mod tools;

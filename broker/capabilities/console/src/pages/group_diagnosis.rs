@@ -42,6 +42,7 @@ fn finding(of: &Finding) -> Markup {
         Cause::HeldPartition => "A record holds back later ones",
         Cause::StuckPartition => "A partition does not advance",
         Cause::SlowMember => "Processing is too slow",
+        Cause::Paused => "The queue is paused",
         Cause::NoConsumer => "Nobody reads a topic",
         Cause::DeletedRecords => "Records were deleted before they were read",
         Cause::OffsetOutOfRange => "An offset is beyond the end",

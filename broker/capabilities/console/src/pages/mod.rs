@@ -16,6 +16,8 @@ mod overview;
 mod plans;
 mod produce;
 mod produce_again;
+mod queue_actions;
+mod queues;
 mod quotas;
 mod record;
 mod record_query;
@@ -110,7 +112,7 @@ pub(crate) async fn page(cx: &Context<'_>) -> Result<Page> {
         "/console/table" => tables::describe(cx).boxed(),
         "/console/erasures" => erasures::list(cx).boxed(),
         "/console/audit" => audit::page(cx).boxed(),
-        _ => return Err(Error::not_found("There is no such page.")),
+        _ => queues::page(cx).ok_or_else(|| Error::not_found("There is no such page."))?,
     };
     page.await
 }
@@ -130,6 +132,7 @@ pub(crate) async fn change(cx: &Context<'_>) -> Result<Done> {
         "/console/cluster/setting" => settings::alter(cx).boxed(),
         "/console/group/delete" => groups::delete(cx).boxed(),
         "/console/group/reset" => reset::execute(cx).boxed(),
+        path if let Some(action) = queue_actions::Action::at(path) => action.execute(cx).boxed(),
         "/console/users/new" => users::create(cx).boxed(),
         "/console/users/rotate" => users::rotate(cx).boxed(),
         "/console/users/delete" => users::delete(cx).boxed(),

@@ -76,6 +76,7 @@ async fn preview(cx: &Context<'_>, group: &str) -> Result<Markup> {
     };
     Ok(html! {
         (table("Preview", &["Partition", "#Before", "#After", "#Lag after"], rows))
+        @if let Some(warning) = offsets::repeat_warning(&plan) { (crate::html::widgets::notice("warn", format!("With this reset, {warning}."))) }
         (confirmation(cx, &["group", "topic", "to"], text, "Reset offsets"))
     })
 }

@@ -58,7 +58,9 @@ choices! {
         FlappingMember = "flapping-member",
         /// A rebalance waits for a member.
         BlockedRebalance = "blocked-rebalance",
-        /// In a share group that keeps the order of each key, records wait for an unfinished one.
+        /// The queue is paused.
+        Paused = "paused",
+        /// In a share group, an unfinished record waits for long, or holds back others.
         HeldPartition = "held-partition",
         /// A member's committed offset does not advance although records are waiting.
         StuckPartition = "stuck-partition",
@@ -140,7 +142,7 @@ objects! {
         partition: Option<i32>,
     }
 
-    /// A partition in which records wait for earlier ones of their key.
+    /// A partition of a share group whose oldest record waits, or holds back others.
     struct HeldPartition {
         /// Its topic.
         topic: String,
@@ -156,10 +158,14 @@ objects! {
         delay_ms: u64,
         /// Whether it waits to be written to the dead-letter queue.
         is_dead_letter: bool,
+        /// Why that cannot be written.
+        dead_letter_problem: Option<String>,
         /// The records that cannot be delivered before it is finished, as far as they were read.
         waiting: i64,
         /// Whether other keys wait too, because `share.partition.max.record.locks` is reached.
         is_window_full: bool,
+        /// Whether the window is smaller than that, because the broker lacks memory.
+        lacks_memory: bool = default,
     }
 
     /// A present or former member of a group.

@@ -9,6 +9,9 @@ lists! {
     /// Lists the groups of all brokers.
     struct ListGroups {}
 
+    /// Lists the groups that have configs, also those that do not exist yet.
+    struct ListGroupConfigs {}
+
     /// Lists the offsets of a group, with its lag.
     struct ListGroupOffsets {
         /// The group.
@@ -49,6 +52,24 @@ objects! {
         to: String,
         /// Only compute the offsets.
         dry_run: bool = default,
+    }
+
+    /// Changes configs of a group of any kind, which need not exist yet.
+    struct AlterGroupConfigs {
+        /// The group.
+        group: String,
+        /// The new values, which may have units. Null resets a config to its default.
+        configs: BTreeMap<String, Option<String>>,
+        /// Only check the request.
+        dry_run: bool = default,
+    }
+
+    /// The configs that are set on a group.
+    struct GroupConfigs {
+        /// Its id.
+        group: String,
+        /// The values.
+        configs: BTreeMap<String, String>,
     }
 
     /// A group in a list.
@@ -121,5 +142,7 @@ objects! {
         before: Option<i64>,
         /// The new offset.
         after: i64,
+        /// At most this many records that a share group has finished are delivered again.
+        repeats: i64 = default,
     }
 }

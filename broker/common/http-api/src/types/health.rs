@@ -52,7 +52,7 @@ choices! {
         Table = "table",
         /// An Iceberg table may differ from its source.
         TableDiffers = "table_differs",
-        /// A share group cannot write its dead letters.
+        /// A share group cannot write its dead letters, or share groups lack memory.
         Queue = "queue",
         /// An erasure is blocked or overdue.
         Erasure = "erasure",

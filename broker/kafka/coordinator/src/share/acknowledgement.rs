@@ -4,12 +4,12 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acknowledgement {
     /// There is no record at the offset.
-    Gap,
-    Accept,
-    Release,
-    Reject,
+    Gap = 0,
+    Accept = 1,
+    Release = 2,
+    Reject = 3,
     /// The member needs more time.
-    Renew,
+    Renew = 4,
 }
 
 impl Acknowledgement {

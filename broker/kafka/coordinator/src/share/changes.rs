@@ -176,6 +176,7 @@ impl SharePartitions {
     ) -> (Write, Result<(), ProposeError>) {
         let TopicPartition { topic_id, partition } = shared.partition.topic_partition();
         let (group_id, leader_epoch) = (shared.group.clone(), shared.leader_epoch);
+        shared.held.lock().lacks_deadlines = true;
         let (write, state) = Write::begin(shared);
         let state = state.without_deadlines(i64::MAX);
         let command = PutSharePartition { group_id, topic_id, partition, leader_epoch, state };

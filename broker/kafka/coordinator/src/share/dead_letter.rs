@@ -7,7 +7,7 @@ use strandline_protocol::record_batch::{BatchError, RecordBatchBuilder, RecordVi
 use super::share_partition::{DeadRecords, Failure};
 
 /// Begins the names of the headers that say where a record was and why it is here.
-const PREFIX: &str = "__dlq.errors.";
+pub const PREFIX: &str = "__dlq.errors.";
 
 /// A record with more headers is not copied.
 const HEADERS_MAX: i32 = 10_000;

@@ -78,6 +78,11 @@ impl DeadLetterService {
         }
     }
 
+    /// Why the last dead letters of the group with this key could not be written.
+    pub fn problem(&self, key: &str) -> Option<String> {
+        Some(self.0.lock().get(key)?.cause.clone())
+    }
+
     fn note(&self, key: StrBytes, outcome: anyhow::Result<()>) {
         let mut failures = self.0.lock();
         let (former, Err(error)) = (failures.remove(&key), outcome) else { return };

@@ -97,6 +97,11 @@ impl DeadLetterWriter {
         dead: &[DeadRecords],
         written: &mut Vec<DeadRecords>,
     ) -> Result<()> {
+        ensure!(
+            origin.topic != settings.dead_letter_topic,
+            "the group reads its own dead-letter topic `{}`",
+            origin.topic
+        );
         let client = (self.connect)(tenant.clone()).await?;
         let queue = &settings.dead_letter_topic;
         let partition = tp.partition % self.prepare_queue(&client, tenant, queue).await?;

@@ -41,6 +41,8 @@ pub(super) struct LockedState {
     pub(super) is_storing: bool,
     /// Records were abandoned since the last state was taken to be stored.
     pub(super) has_abandoned: bool,
+    /// It was last stored at a level without locks and delays.
+    pub(super) lacks_deadlines: bool,
     /// When a request has last opened it.
     pub(super) opened: Duration,
     memory: GroupReservation,
@@ -66,10 +68,18 @@ impl LeaderSharePartition {
     ) -> Self {
         let (now, opened) =
             (Duration::from_millis(clock.unix_millis().unsigned_abs()), clock.monotonic());
-        let (machine, (version, is_storing, has_abandoned, waits)) =
+        let (machine, (version, is_storing, has_abandoned, lacks_deadlines, waits)) =
             (load(now), Default::default());
-        let held =
-            LockedState { machine, version, is_storing, has_abandoned, opened, memory, waits };
+        let held = LockedState {
+            machine,
+            version,
+            is_storing,
+            has_abandoned,
+            lacks_deadlines,
+            opened,
+            memory,
+            waits,
+        };
         let (clock_offset, durable) = (now.saturating_sub(opened), watch::Sender::new(Ok(0)));
         Self { group, partition, leader_epoch, clock_offset, held: held.into(), durable }
     }
@@ -92,6 +102,9 @@ impl LeaderSharePartition {
         held.memory.shrink_to(bytes);
         // Only the smallest window and stored runs can exceed what was free.
         let _ = held.memory.try_grow(bytes - held.memory.bytes(), Claimant::KnownMember);
+        if held.machine.lacks_memory() {
+            *shares.lacked_memory.lock() = Some(shares.clock.monotonic());
+        }
         let archived = held.machine.take_archived();
         if archived > 0 {
             shares.archived.inc_by(archived);

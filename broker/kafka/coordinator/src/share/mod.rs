@@ -29,13 +29,14 @@ mod share_settings;
 pub use acknowledged_batch::AcknowledgedBatch;
 pub use acknowledgement::Acknowledgement;
 pub use changes::ShareChanges;
+pub use dead_letter::PREFIX as DEAD_LETTER_HEADERS;
 pub use dead_letter_service::DeadLetterService;
 pub use dead_letter_writer::{DeadLetterWriter, check_dead_letter_topic};
 pub use leader_partition::LeaderSharePartition;
-pub use sessions::{Opened, ShareSessions};
+pub use sessions::{NO_SESSION, Opened, ShareSessions};
 pub use share_partition::{
-    AcquireLimit, Acquired, DeadRecords, Failure, Hold, Member, RecordKey, ShareBatch, ShareLimits,
-    SharePartition,
+    AcquireLimit, Acquired, DeadRecords, Failure, Hold, Member, RecordKey, Repair, RepairError,
+    Repaired, ShareBatch, ShareLimits, SharePartition,
 };
 pub use share_partitions::SharePartitions;
 pub use share_settings::{AutoOffsetReset, ShareSettings};

@@ -12,6 +12,9 @@ const INITIAL_EPOCH: i32 = 0;
 /// Epoch of a request that closes one.
 const FINAL_EPOCH: i32 = -1;
 
+/// The epoch with which a broker asks for a worker that uses HTTP. Its locks do not end with a connection.
+pub const NO_SESSION: i32 = i32::MIN;
+
 /// Partitions of one session.
 const PARTITIONS_MAX: usize = 10_000;
 

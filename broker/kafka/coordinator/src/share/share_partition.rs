@@ -22,6 +22,7 @@
 mod invariants;
 mod key_order;
 mod members;
+mod repairs;
 mod stored;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,7 @@ use strandline_protocol::{ErrorCode, situation};
 pub use self::key_order::{Hold, RecordKey};
 pub use self::members::Member;
 use self::members::RecentMembers;
+pub use self::repairs::{Repair, RepairError, Repaired};
 use super::acknowledged_batch::AcknowledgedBatch;
 use super::acknowledgement::Acknowledgement;
 
@@ -180,6 +182,8 @@ pub struct SharePartition {
     log_start: i64,
     /// The offsets from `start` on for which there is memory.
     affordable: i64,
+    /// The offsets of gaps, such as that of a restore, which do not count towards the window.
+    gaps: i64,
     recent: RecentMembers,
     /// Whether the record in the metadata is older.
     is_changed: bool,
@@ -200,7 +204,6 @@ impl SharePartition {
 
     pub fn set_limits(&mut self, limits: ShareLimits) {
         if self.limits != limits {
-            self.is_changed |= self.limits.is_ordered != limits.is_ordered;
             self.limits = limits;
             self.abandon_exhausted();
         }
@@ -281,18 +284,40 @@ impl SharePartition {
 
     /// Makes the window smaller than its limit, for lack of memory.
     pub fn set_affordable(&mut self, records: i64) {
-        self.affordable = records;
+        if std::mem::replace(&mut self.affordable, records).min(records) < self.limits.records {
+            self.measure_gaps();
+        }
     }
 
     /// The number of runs that there can be until more records are read.
     pub fn runs_max(&self) -> usize {
-        let span = self.end.min(self.window_end()) - self.start;
+        let span = self.end.min(self.window_end()) - self.start - self.gaps;
         usize::try_from(span).unwrap_or_default().max(self.runs.len())
     }
 
     /// Nothing is read or delivered from there on.
     fn window_end(&self) -> i64 {
-        self.start.saturating_add(self.limits.records.min(self.affordable))
+        self.start.saturating_add(self.gaps + self.window_len())
+    }
+
+    fn window_len(&self) -> i64 {
+        self.limits.records.min(self.affordable)
+    }
+
+    /// Whether more records could be read if there was memory for them.
+    pub fn lacks_memory(&self) -> bool {
+        self.affordable < self.limits.records && self.end >= self.window_end()
+    }
+
+    /// Finished records that are as many as the whole window can only have begun as a gap.
+    fn measure_gaps(&mut self) {
+        self.gaps = 0;
+        for (first, run) in &self.runs {
+            let is_gap = run.state == State::Done && run.end - first >= self.limits.records;
+            if is_gap && *first < self.window_end() {
+                self.gaps += run.end - first;
+            }
+        }
     }
 
     fn window(&self) -> impl Iterator<Item = (&i64, &Run)> {
@@ -482,7 +507,7 @@ impl SharePartition {
             Acknowledgement::Release => self.release(first),
             Acknowledgement::Renew => {
                 run.until = self.now + self.limits.lock;
-                self.is_changed |= self.limits.is_ordered;
+                self.is_changed = true;
             }
             Acknowledgement::Gap | Acknowledgement::Accept => self.finish(first),
             Acknowledgement::Reject => self.archive(first, Failure::Rejected),
@@ -566,7 +591,7 @@ impl SharePartition {
             && entry.get().state == State::Done
         {
             self.start = entry.remove().end;
-            (self.start_since, self.is_changed) = (None, true);
+            (self.start_since, self.is_changed, self.gaps) = (None, true, 0);
         }
     }
 
@@ -594,6 +619,7 @@ impl SharePartition {
                 run.end = end;
             }
         }
+        self.measure_gaps();
         if cfg!(debug_assertions) {
             self.check();
         }

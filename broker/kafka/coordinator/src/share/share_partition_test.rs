@@ -341,3 +341,26 @@ fn the_size_of_a_write_does_not_depend_on_the_window() {
     };
     assert_eq!([200, 2000].map(changed_runs), [1, 1]);
 }
+
+#[test]
+fn the_gap_of_a_restore_does_not_fill_the_window() {
+    let (mut partition, all) = (begin(LIMITS), AcquireLimit { records: 100, is_exact: true });
+    partition.acquire(name(0), &[ShareBatch::new(0..1), ShareBatch::hidden(1..100_000)], all);
+    assert_eq!(partition.fetch_offset(None), Some(100_000));
+    let acquired = partition.acquire(name(0), &[ShareBatch::new(100_000..100_100)], all);
+    assert_eq!((acquired[0].count(), partition.runs_max()), (39, 40));
+}
+
+#[test]
+fn a_skipped_record_is_given_up_without_the_others() {
+    let limits = ShareLimits { has_dead_letter_queue: true, ..LIMITS };
+    let (mut partition, three) = (begin(limits), AcquireLimit { records: 3, is_exact: true });
+    partition.acquire(name(0), &[ShareBatch::new(0..3)], three);
+    let skips = [1, 7, 7, 40].map(|offset| partition.repair(offset, Repair::Skip));
+    let refusals = [RepairError::Abandoned, RepairError::BeyondWindow].map(Err);
+    assert_eq!(skips, [Ok(Repaired::AfterLock), Ok(Repaired::Now), refusals[0], refusals[1]]);
+    let release = AcknowledgedBatch::new(0, 2, vec![Acknowledgement::Release]).unwrap();
+    partition.acknowledge(name(0), &[release]).unwrap();
+    let dead: Vec<_> = partition.dead_records().into_iter().map(|it| it.offsets).collect();
+    assert_eq!(dead, [1..2, 7..8]);
+}

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use strandline_admin_api::types::{HealthFinding, HealthKind, HealthSource};
 use strandline_metadata::records::{PutSharePartition, SharePartitionRecord};
 use strandline_metadata::{Metadata, ProposeError, Refusal, level};
 use strandline_protocol::clock::Clock;
@@ -19,7 +20,7 @@ use tokio::sync::Notify;
 
 use super::changes::ShareChanges;
 use super::leader_partition::LeaderSharePartition;
-use super::share_partition::{Hold, Member, ShareLimits, SharePartition};
+use super::share_partition::{Member, ShareLimits, SharePartition};
 use crate::admission::{OffsetMemory, log_if_limit, log_refusal};
 use crate::group_memory::GroupMemory;
 
@@ -28,6 +29,9 @@ const EVICTION_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long an idle partition stays otherwise. An ordered one has to read its keys again.
 const IDLE_TIME: Duration = Duration::from_mins(10);
+
+/// How long the health report remembers a lack of memory.
+const NOTICE_TIME: Duration = Duration::from_mins(1);
 
 type Key = (StrBytes, TopicPartition);
 
@@ -43,6 +47,8 @@ pub struct SharePartitions {
     pub(super) abandoned: (Mutex<BTreeSet<StrBytes>>, Notify),
     partitions: Mutex<HashMap<Key, Arc<LeaderSharePartition>>>,
     loaded: Notify,
+    /// When a window could last not grow.
+    pub(super) lacked_memory: Mutex<Option<Duration>>,
 }
 
 impl SharePartitions {
@@ -53,10 +59,19 @@ impl SharePartitions {
         (memory, windows): (OffsetMemory, Arc<Pool>),
         supervisor: &Supervisor,
     ) -> Arc<Self> {
-        let (abandoned, partitions, loaded) = Default::default();
+        let (abandoned, partitions, loaded, lacked_memory) = Default::default();
         let windows = GroupMemory::new(windows);
-        let shares =
-            Self { metadata, clock, archived, memory, windows, abandoned, partitions, loaded };
+        let shares = Self {
+            metadata,
+            clock,
+            archived,
+            memory,
+            windows,
+            abandoned,
+            partitions,
+            loaded,
+            lacked_memory,
+        };
         let shares = Arc::new(shares);
         supervisor.spawn("share_eviction", Phase::Background, Arc::clone(&shares).evict());
         shares
@@ -118,6 +133,11 @@ impl SharePartitions {
             let idle_since = self.clock.monotonic().saturating_sub(idle_time);
             let stores_delays = self.metadata.topology().level >= level::SHARE_CHANGES;
             self.partitions.lock().retain(|_, shared| {
+                // The upgrade was finalized.
+                if stores_delays && std::mem::take(&mut shared.held.lock().lacks_deadlines) {
+                    shared.held.lock().version += 1;
+                    self.store([&*shared]);
+                }
                 let is_idle =
                     Arc::strong_count(shared) == 1 && shared.held.lock().opened < idle_since;
                 let is_needed =
@@ -188,18 +208,6 @@ impl SharePartitions {
         result
     }
 
-    /// The partitions that this broker leads in which records of the group wait for their turn.
-    pub fn holds(self: &Arc<Self>, group: &str) -> Vec<(TopicPartition, Hold)> {
-        let partitions = self.partitions.lock();
-        let own = partitions.values().filter(|shared| *shared.group == *group);
-        let own: Vec<_> = own.filter(|shared| self.is_current(shared)).cloned().collect();
-        drop(partitions);
-        let hold = |shared: &Arc<LeaderSharePartition>| {
-            Some((shared.partition.topic_partition(), self.look(shared, |machine| machine.hold())?))
-        };
-        own.iter().filter_map(hold).collect()
-    }
-
     /// Releases the records that a member has in these partitions.
     pub fn release(self: &Arc<Self>, group: &StrBytes, member: Member, of: &[TopicPartition]) {
         let mut changes = self.changes();
@@ -209,6 +217,19 @@ impl SharePartitions {
                 changes.apply(&shared, |machine| machine.release_member(member));
             }
         }
+    }
+}
+
+impl HealthSource for SharePartitions {
+    fn local_findings(&self) -> Vec<HealthFinding> {
+        let is_recent = |at: &Duration| self.clock.monotonic() < *at + NOTICE_TIME;
+        let finding = HealthKind::Queue.finding(
+            "the memory for the windows of share groups is full",
+            "Queues have fewer records in flight, and one slow record stops its partition sooner.",
+            "Raise `memory`, or lower share.partition.max.record.locks of queues with a long backlog.",
+        );
+        let lacked = self.lacked_memory.lock().filter(is_recent);
+        lacked.map(|_| finding.about("memory").into_notice()).into_iter().collect()
     }
 }
 

@@ -19,6 +19,7 @@ pub struct ShareSettings {
     pub copies_dead_records: bool,
     /// Whether consumers may extend their locks.
     pub renews: bool,
+    pub is_paused: bool,
     pub isolation: Isolation,
     pub reset: AutoOffsetReset,
 }
@@ -67,6 +68,7 @@ impl ShareSettings {
                 lock: Duration::from_millis(u64::try_from(lock).unwrap_or_default()),
             },
             renews: text(own::GROUP_SHARE_RENEW_ACKNOWLEDGE_ENABLE.setting().name) != Some("false"),
+            is_paused: text(own::GROUP_SHARE_PAUSED.name) == Some("true"),
             isolation: match text(own::GROUP_SHARE_ISOLATION_LEVEL.setting().name) {
                 Some("read_committed") => Isolation::ReadCommitted,
                 _ => Isolation::ReadUncommitted,

@@ -15,6 +15,7 @@ use strandline_admin_api::types::{
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 use strandline_coordinator as coordinator;
+use strandline_coordinator::share::ShareSettings;
 use strandline_metadata::{COORDINATOR_SHARDS, TransactionState};
 use strandline_protocol::TopicPartition;
 use strandline_security::{Namespace, Operation, Resource};
@@ -83,6 +84,7 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
     let members = described.members.iter();
     let evidence = Evidence {
         now_ms,
+        is_paused: is_paused(cx, &request.group)?,
         members: members.map(|of| participant(&of.id, &of.client, &of.host)).collect(),
         partitions: partitions.collect(),
         rebalances: rebalances.into_iter().rev().map(|of| rebalance(of, now, now_ms)).collect(),
@@ -97,6 +99,11 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
     })
 }
 
+fn is_paused(cx: &Session, group: &str) -> Result<bool> {
+    let (topology, tenant) = (cx.metadata()?.topology(), cx.visitor.tenant().name());
+    Ok(ShareSettings::new(&cx.process.settings, &topology, tenant, group).is_paused)
+}
+
 pub(super) async fn held_partitions(
     cx: &Session,
     request: ListHeldPartitions,
@@ -107,7 +114,8 @@ pub(super) async fn held_partitions(
     }
     let key = Namespace.group_key(cx.visitor.tenant(), &request.group);
     let topology = cx.metadata()?.topology();
-    let held = cx.broker()?.shares.holds(&key).into_iter().filter_map(|(tp, hold)| {
+    let problem = cx.broker()?.dead_letters.problem(&key);
+    let held = cx.broker()?.holds(&key).into_iter().filter_map(|(tp, hold)| {
         let topic = topology.topic(&tp.topic_id).filter(|topic| cx.visitor.sees(&topic.name))?;
         Some(HeldPartition {
             topic: topic.name.to_string(),
@@ -117,8 +125,10 @@ pub(super) async fn held_partitions(
             age_ms: u64::try_from(hold.age.as_millis()).unwrap_or(u64::MAX),
             delay_ms: u64::try_from(hold.delay.as_millis()).unwrap_or(u64::MAX),
             is_dead_letter: hold.is_dead_letter,
+            dead_letter_problem: problem.clone().filter(|_| hold.is_dead_letter),
             waiting: hold.waiting,
             is_window_full: hold.is_window_full,
+            lacks_memory: hold.lacks_memory,
         })
     });
     Ok(request.page(held, position))

@@ -2,20 +2,22 @@
 
 use std::time::Duration;
 
+use strandline_admin::configs::{self, Owner};
 use strandline_admin::groups::{self, Kind};
 use strandline_admin::lag;
 use strandline_admin::offsets::{self, Target};
 use strandline_admin_api::types::{
-    DeleteGroup, GetGroup, Group, GroupKind, GroupOffset, GroupSummary, ListGroupOffsets,
-    ListGroups, Member, OffsetChange, Reset, ResetGroupOffsets,
+    AlterGroupConfigs, DeleteGroup, GetGroup, Group, GroupConfigs, GroupKind, GroupOffset,
+    GroupSummary, ListGroupConfigs, ListGroupOffsets, ListGroups, Member, OffsetChange, Reset,
+    ResetGroupOffsets,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
 
 use super::exceeded_limit::refused;
 use super::{failed, key};
 use crate::http::session::Session;
-use strandline_metadata::Limit;
-use strandline_security::Namespace;
+use strandline_metadata::{Limit, resource_type};
+use strandline_security::{Namespace, Operation, Resource};
 
 /// How long a broker may take to list its groups.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -94,6 +96,24 @@ pub(super) async fn reset(cx: &Session, request: ResetGroupOffsets) -> Result<Re
         partition: of.partition,
         before: of.before,
         after: of.after,
+        repeats: of.repeats(),
     });
     Ok(Reset { partitions: changes.collect() })
+}
+
+pub(super) async fn configs(cx: &Session, request: ListGroupConfigs) -> Result<Page<GroupConfigs>> {
+    let topology = cx.current_metadata().await?.topology();
+    let all = topology.configs_of_type(resource_type::GROUP, cx.visitor.tenant().name());
+    let visible =
+        all.filter(|(group, _)| cx.visitor.may(Operation::DescribeConfigs, Resource::group(group)));
+    let groups = visible.map(|(group, configs)| GroupConfigs {
+        group: group.to_string(),
+        configs: (**configs).clone(),
+    });
+    Ok(request.page(groups, |of| of.group.clone()))
+}
+
+pub(super) async fn alter_configs(cx: &Session, request: AlterGroupConfigs) -> Result<()> {
+    let (owner, client) = (Owner::Group(&request.group), cx.kafka().await?);
+    configs::alter_humane(&client, owner, request.configs, request.dry_run).await.map_err(failed)
 }

@@ -19,6 +19,7 @@ mod offload;
 mod operations;
 mod plan_admission;
 mod plans;
+mod queues;
 mod registered_certificates;
 mod status;
 mod stop_check;
@@ -77,6 +78,20 @@ handlers! {
     DeleteGroup => groups::delete,
     ListGroupOffsets => groups::offsets,
     ResetGroupOffsets => groups::reset,
+    ListGroupConfigs => groups::configs,
+    AlterGroupConfigs => groups::alter_configs,
+    ListQueues => queues::list,
+    CreateQueue => queues::create,
+    GetQueue => queues::get,
+    DeleteQueue => queues::delete,
+    PauseQueue => queues::pause,
+    ResumeQueue => queues::resume,
+    SkipRecord => queues::skip,
+    RetryRecord => queues::retry,
+    ListDeadLetters => queues::dead_letters,
+    ReturnDeadLetters => queues::return_dead_letters,
+    ReceiveRecords => queues::receive,
+    AcknowledgeRecords => queues::acknowledge,
     ListGroupLags => activity::lags,
     ExplainGroup => explanation::explain,
     ListHeldPartitions => explanation::held_partitions,

@@ -41,6 +41,12 @@ pub(super) const GROUP_RESET: &str = "Examples:
   strandline group reset billing --topic orders --to earliest --export > offsets.csv
   strandline group reset billing --from-file offsets.csv --execute";
 
+pub(super) const QUEUE: &str = "Examples:
+  strandline queue create payments --ordered
+  strandline queue receive payments --accept
+  strandline queue describe payments
+  strandline queue put-back payments --execute";
+
 pub(super) const REPLAY: &str = "Examples:
   strandline replay orders --from 7days --out last-week.jsonl
   strandline topic create copy --partitions 3

@@ -59,7 +59,7 @@ pub(crate) struct Reset {
     /// earliest, latest, an offset, an age (1h), a date, or @ and Unix time in milliseconds
     #[arg(long)]
     pub(crate) to: Option<String>,
-    /// Add this number to the committed offsets; 1 skips one record
+    /// Add this number to the committed offsets; 1 skips one record, except in a share group
     #[arg(long, value_name = "N", allow_hyphen_values = true)]
     pub(crate) shift_by: Option<i64>,
     /// Take the offsets from lines of TOPIC,PARTITION,OFFSET, as --export and Kafka's tools print

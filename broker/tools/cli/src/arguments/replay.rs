@@ -47,6 +47,10 @@ pub(crate) struct Replay {
     /// retention soon deletes them
     #[arg(long, requires = "into")]
     pub(crate) allow_expired: bool,
+    /// Keep the partition of each record although the topic has more, so that keys are not where
+    /// producers put them
+    #[arg(long, requires = "into")]
+    pub(crate) keep_partitions: bool,
     /// Start over instead of resuming an interrupted replay
     #[arg(long)]
     pub(crate) restart: bool,

@@ -67,6 +67,13 @@ impl IntoTopic {
              record keeps its partition; add partitions to {into}",
             existing.len()
         );
+        ensure!(
+            arguments.keep_partitions || existing.len() == client.partitions(&from).await?.len(),
+            "cannot replay into {into}: it has {} partitions, and {from} has another number. Each record \
+             keeps its partition, so keys would lose their order with new records. Pass --keep-partitions \
+             to accept that. For dead letters, use `strandline queue put-back`",
+            existing.len()
+        );
         let group = format!("replay-{from}-{into}");
         // Start the producer before reading the offsets, because an earlier run may have left a
         // transaction open.

@@ -16,6 +16,7 @@ mod ledger;
 mod lifecycle;
 mod plan;
 mod progress;
+mod queue_repairs;
 mod queues;
 mod recent_copies;
 mod recovery;
@@ -72,6 +73,7 @@ pub(crate) const MIX: &[History] = {
         recovery,
         single,
         queues::RANDOM,
+        queue_repairs::RANDOM,
     ]
 };
 
@@ -84,6 +86,7 @@ pub(crate) const HISTORIES: &[History] = &[
     traffic::RANDOM,
     single::RANDOM,
     queues::RANDOM,
+    queue_repairs::RANDOM,
     WRONG_CLOCKS,
     VOTER_CHANGE,
     CUT_FOLLOWERS,

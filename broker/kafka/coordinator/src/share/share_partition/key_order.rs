@@ -22,7 +22,7 @@ pub enum RecordKey {
     Hash(u64),
 }
 
-/// The oldest unfinished record of a partition in which records wait for their turn.
+/// The oldest unfinished record of a partition, if it waits or others wait for it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Hold {
     pub offset: i64,
@@ -37,6 +37,8 @@ pub struct Hold {
     pub waiting: i64,
     /// Nothing else can be delivered either, because the window ends.
     pub is_window_full: bool,
+    /// The window is smaller than its limit, for lack of memory.
+    pub lacks_memory: bool,
 }
 
 impl Run {
@@ -57,17 +59,24 @@ impl SharePartition {
         }
         let runs = self.window().filter(|(_, run)| self.is_to_read(run, None));
         // Hidden records can move the window on, so there is some room beyond it.
-        let new = self.end..self.end.saturating_add(self.window_end() - self.start);
+        let new = self.end..self.end.saturating_add(self.window_len());
         runs.map(|(first, run)| *first..run.end).chain([new]).collect()
     }
 
-    /// `None` if no record waits for an earlier one.
+    /// `None` if the oldest record is in its normal course, and no record waits for it.
     pub fn hold(&self) -> Option<Hold> {
-        let (offset, oldest) = self.runs.first_key_value().filter(|_| self.limits.is_ordered)?;
-        let is_held = |run: &Run| run.state == State::Available && !run.has_turn;
-        let mut held =
-            self.runs.iter().filter(|(_, run)| is_held(run) && !run.lacks_key()).peekable();
-        held.peek()?;
+        let (offset, oldest) = self.runs.first_key_value()?;
+        let is_held = |run: &Run| {
+            self.limits.is_ordered
+                && run.state == State::Available
+                && !run.has_turn
+                && !run.lacks_key()
+        };
+        let mut held = self.runs.iter().filter(|(_, run)| is_held(run)).peekable();
+        let is_waiting = matches!(oldest.state, State::Delayed | State::Dead(_));
+        if held.peek().is_none() && !is_waiting && self.fetch_offset(None).is_some() {
+            return None;
+        }
         let behind = held.filter(|(_, run)| {
             run.key == oldest.key || [run.key, oldest.key].contains(&RecordKey::Unreadable)
         });
@@ -81,6 +90,7 @@ impl SharePartition {
             },
             is_dead_letter: matches!(oldest.state, State::Dead(_)),
             waiting: behind.map(|(first, run)| run.end - first).sum(),
+            lacks_memory: self.lacks_memory(),
             is_window_full: self.fetch_offset(None).is_none(),
         })
     }

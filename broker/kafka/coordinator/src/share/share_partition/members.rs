@@ -18,9 +18,19 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub struct Member(pub(super) NonZero<i64>);
 
 impl Member {
+    /// A member with a share session.
     pub fn new(id: &str) -> Self {
-        let hash = SipHasher13::new().hash(id.as_bytes()).cast_signed();
+        let hash = (SipHasher13::new().hash(id.as_bytes()) >> 1).cast_signed();
         Self(NonZero::new(hash).unwrap_or(NonZero::<i64>::MAX))
+    }
+
+    /// A worker without a session, which sends its acknowledgements to whichever broker leads.
+    pub fn without_session(id: &str) -> Self {
+        Self(-Self::new(id).0)
+    }
+
+    pub(super) fn has_session(self) -> bool {
+        self.0.is_positive()
     }
 }
 

@@ -1,9 +1,9 @@
 //! What the metadata has of a share partition, and so what the next leader continues with.
 //!
-//! That is the start offset, the finished and abandoned records after it, the delivery counts and
-//! the delays. An ordered group also stores its locks, because their keys must stay held. Other
-//! groups do not: most clients never send an acknowledgement to a new leader, and the window would
-//! stand still until their locks end.
+//! That is the start offset, the finished and abandoned records after it, the delivery counts, the
+//! delays and the locks. The next leader keeps the locks of an ordered group, because their keys must
+//! stay held. In other groups it ends those of Kafka's clients: most never send an acknowledgement to a
+//! new leader, and the window would stand still until their locks end.
 
 use std::num::NonZero;
 use std::time::Duration;
@@ -14,6 +14,9 @@ use super::{Failure, Member, Run, ShareLimits, SharePartition, State};
 
 /// `ShareRun::deliveries` of finished records.
 const DONE: i16 = -1;
+
+/// How long a new leader waits for a Kafka client to acknowledge or renew its lock.
+const INHERITED_LOCK_MAX: Duration = Duration::from_secs(60);
 
 impl SharePartition {
     /// Continues from the record in the metadata.
@@ -28,6 +31,7 @@ impl SharePartition {
             now,
             log_start: 0,
             affordable: i64::MAX,
+            gaps: 0,
             recent: Default::default(),
             is_changed: false,
             archived: 0,
@@ -35,20 +39,24 @@ impl SharePartition {
         for (offsets, run) in record.spans() {
             let member = NonZero::new(run.holder).map(Member);
             let until = Duration::from_millis(run.until_ms.try_into().unwrap_or_default());
-            let (state, until) = match (run.deliveries, run.failure) {
-                (DONE, _) => (State::Done, until),
-                // The former leader's clock may be ahead.
-                (_, 0) if member.is_some() => (State::Acquired, until.min(now + limits.lock)),
-                (_, 0) if until > now => (State::Delayed, until),
-                (_, 0) => (State::Available, until),
-                (_, 1) => (State::Dead(Failure::Rejected), until),
-                _ => (State::Dead(Failure::DeliveryLimit), until),
-            };
-            partition.push(Run {
-                member,
-                until,
-                ..Run::new(offsets.end, state, run.deliveries.max(0))
-            });
+            let mut loaded = Run::new(offsets.end, State::Available, run.deliveries.max(0));
+            match (run.deliveries, run.failure, member) {
+                (DONE, ..) => loaded.state = State::Done,
+                (_, 0, Some(holder)) if limits.is_ordered || !holder.has_session() => {
+                    // The former leader's clock may be ahead.
+                    let longest =
+                        if holder.has_session() { INHERITED_LOCK_MAX } else { limits.lock };
+                    let until = until.min(now + limits.lock.min(longest));
+                    loaded = Run { state: State::Acquired, member, until, ..loaded };
+                }
+                (_, 0, None) if until > now => {
+                    loaded = Run { state: State::Delayed, until, ..loaded }
+                }
+                (_, 0, _) => {}
+                (_, 1, _) => loaded.state = State::Dead(Failure::Rejected),
+                _ => loaded.state = State::Dead(Failure::DeliveryLimit),
+            }
+            partition.push(loaded);
         }
         partition.abandon_exhausted();
         partition
@@ -59,7 +67,7 @@ impl SharePartition {
             let counted = ShareRun { deliveries: run.deliveries, ..ShareRun::default() };
             let until_ms = i64::try_from(run.until.as_millis()).unwrap_or(i64::MAX);
             match (run.state, run.member) {
-                (State::Acquired, Some(Member(holder))) if self.limits.is_ordered => {
+                (State::Acquired, Some(Member(holder))) => {
                     ShareRun { until_ms, holder: holder.get(), ..counted }
                 }
                 (State::Available | State::Acquired, _) => counted,

@@ -9,6 +9,7 @@ use strandline_protocol::messages::share_fetch_request::{
     AcknowledgementBatch, FetchPartition, FetchTopic,
 };
 use strandline_protocol::messages::{ShareFetchRequest, ShareGroupHeartbeatRequest};
+use strandline_protocol::record_batch::RecordBatchBuilder;
 use strandline_protocol::{ErrorCode, Uuid, situation};
 use tokio::time::sleep;
 
@@ -20,7 +21,7 @@ use crate::cluster::node_id;
 use crate::nodes::insight::topic_partition;
 use crate::nodes::plan::{Place, Topic};
 use crate::simulator::faults::Fault;
-use crate::simulator::process::now;
+use crate::simulator::process::{now, true_unix_millis};
 use crate::simulator::random::{self, millis, pick};
 use crate::simulator::trace::fail;
 
@@ -86,6 +87,26 @@ async fn write(session: &Session, place: Place, records: usize) {
         let write =
             || session.send_batch(To::Leader(place), &batch, ACKS_ALL, None, PRODUCE_BY_NAME);
         session.persist("a write", write).await;
+    }
+}
+
+/// Writes one batch to each partition, whose values are the numbers from 0 on.
+pub(in crate::nodes) async fn write_numbers(
+    clients: &Clients,
+    topic: &str,
+    partitions: i32,
+    count: i64,
+) {
+    let session = clients.connect().await;
+    for partition in 0..partitions {
+        let mut batch = RecordBatchBuilder::default();
+        for number in 0..count {
+            let (key, value) = ((number % 3).to_string(), number.to_string());
+            batch
+                .append(true_unix_millis(), Some(key.as_bytes()), Some(value.as_bytes()), &[])
+                .unwrap();
+        }
+        session.client.produce(topic, partition, batch.build().unwrap()).await.unwrap();
     }
 }
 
