@@ -3,7 +3,7 @@
 //! The records and the [`Returned`] offsets are written in one transaction. Its id fences an earlier
 //! request, so no letter is put back twice, whatever fails.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -160,6 +160,12 @@ impl<'a> DeadLetters<'a> {
         );
         letters.retain(|it| {
             it.text("group") == self.queue.name && source.returned.next(it.offset) == it.offset
+        });
+        // A broker that fails while it writes a letter can leave two copies.
+        let mut seen = BTreeSet::new();
+        letters.retain(|it| {
+            let place = ["topic", "partition", "offset"].map(|name| it.text(name).to_owned());
+            seen.insert((place, it.content.key.clone(), it.content.value.clone()))
         });
         let mut next = first;
         for offset in letters.iter().map(|it| it.offset).chain([end]) {

@@ -65,23 +65,32 @@ fn run() {
     });
     cluster.await_records(i64::from(PARTITIONS) * RECORDS);
     for _ in 0..25 {
-        // Each fault hits the request that follows it.
+        // Each fault hits a transaction that puts back, or the write of a dead letter.
         if one_in(6) && cluster.faults().all().is_empty() {
             cluster.await_whole_partitions();
-            let (node, request) = (pick(&cluster.nodes()), put_back(range(1..4)));
-            drop(cluster.send(pick(&cluster.nodes()), request));
+            let node = pick(&cluster.nodes());
+            if one_in(2) {
+                let request = put_back(&mut cluster, range(1..4));
+                drop(cluster.send(pick(&cluster.nodes()), request));
+            } else {
+                skip(&mut cluster, &mut known);
+            }
             cluster.run_for(millis(0..60));
             cluster.inject(Fault::Kill(node), millis(500..4_000));
         }
         match range(0..8) {
             0 => pause(&mut cluster),
             1 | 2 => skip(&mut cluster, &mut known),
-            3 => drop(cluster.ask_any(put_back(range(1..4)))),
+            3 => {
+                let request = put_back(&mut cluster, range(1..4));
+                cluster.ask_any(request);
+            }
             _ => work(&mut cluster, &mut known, true),
         }
     }
     for _ in 0..200 {
-        cluster.insist(put_back(100));
+        let request = put_back(&mut cluster, 100);
+        cluster.insist(request);
         work(&mut cluster, &mut known, false);
         let summary = cluster.insist(GetQueue { queue: QUEUE.into() }).summary;
         if has_failed() || (summary.counts.oldest_age_ms, summary.all_dead()) == (Some(0), Some(0))
@@ -93,7 +102,11 @@ fn run() {
     cluster.finish();
 }
 
-fn put_back(count: u16) -> ReturnDeadLetters {
+/// Waits until the dead letters are written: a second copy counts as a new letter if the first is put back already.
+fn put_back(cluster: &mut Cluster, count: u16) -> ReturnDeadLetters {
+    while cluster.insist(GetQueue { queue: QUEUE.into() }).summary.counts.abandoned > 0 {
+        cluster.run_for(millis(50..200));
+    }
     ReturnDeadLetters { queue: QUEUE.into(), max_records: Some(count), ..Default::default() }
 }
 
