@@ -12,7 +12,7 @@ use strandline_metadata::{Metadata, group_key};
 use strandline_settings::Settings;
 use strandline_settings::broker_settings::ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX;
 use strandline_settings::group_settings::{GROUP_DEAD_LETTER_TOPIC, GROUP_SHARE_ORDERING};
-use strandline_settings::topic_settings::ERRORS_DEADLETTERQUEUE_GROUP_ENABLE;
+use strandline_settings::topic_settings::{ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, MAX_MESSAGE_BYTES};
 
 use crate::view::{QueueView, partitions_of};
 
@@ -26,6 +26,9 @@ const DEFAULTS: [(&str, &str); 6] = [
     ("errors.deadletterqueue.copy.record.enable", "true"),
 ];
 
+/// A dead letter is larger than its record by the headers that the broker adds.
+const HEADER_BYTES: usize = 64 << 10;
+
 /// `client` has the user's rights, and `metadata` is current.
 ///
 /// # Errors
@@ -37,6 +40,10 @@ pub async fn create(
     request: &CreateQueue,
 ) -> Result<()> {
     let (queue, existing) = (&request.queue, QueueView::of(metadata, tenant, &request.queue));
+    ensure!(
+        ![".", ".."].contains(&queue.as_str()),
+        "`{queue}` cannot be part of a URL; choose another name"
+    );
     let taken = |what: &str| Code::Conflict.because(format!("`{queue}` is {what} already"));
     ensure!(
         existing.is_some() || !metadata.tables().has_group(&group_key(tenant, queue)),
@@ -49,9 +56,15 @@ pub async fn create(
     let prefix = settings.get(&ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
     wanted.insert(GROUP_DEAD_LETTER_TOPIC.name.to_owned(), format!("{prefix}{queue}"));
     wanted.extend(existing.into_iter().flat_map(|it| it.configs));
-    wanted
-        .extend(request.ordered.then(|| (GROUP_SHARE_ORDERING.name.to_owned(), "key".to_owned())));
     wanted.extend(request.configs.clone());
+    if request.ordered {
+        let ordering = GROUP_SHARE_ORDERING.name;
+        ensure!(
+            request.configs.get(ordering).is_none_or(|it| it == "key"),
+            "an ordered queue needs {ordering}=key"
+        );
+        wanted.insert(ordering.to_owned(), "key".to_owned());
+    }
     let (topic, dead_letters) =
         (request.topic.as_ref().unwrap_or(queue), wanted[GROUP_DEAD_LETTER_TOPIC.name].trim());
     ensure!(topic != dead_letters, "a queue cannot read its own dead-letter topic");
@@ -71,11 +84,17 @@ pub async fn create(
         ))
     );
 
+    let source = find(topic).map_or_default(|it| it.configs.clone());
+    let room = settings.topic(&source).max_message_bytes + HEADER_BYTES;
     let changes: Vec<_> =
         wanted.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
     let new = [
         (&**topic, request.partitions, Vec::new()),
-        (dead_letters, Some(1), vec![format!("{flag}=true")]),
+        (
+            dead_letters,
+            Some(1),
+            vec![format!("{flag}=true"), format!("{}={room}", MAX_MESSAGE_BYTES.name)],
+        ),
     ];
     let new: Vec<_> =
         new.into_iter().filter(|(name, ..)| !name.is_empty() && find(name).is_none()).collect();

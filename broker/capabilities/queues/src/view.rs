@@ -80,7 +80,7 @@ impl QueueView {
         keys.iter().filter_map(view).collect()
     }
 
-    pub(crate) fn is_set(&self, config: &str, value: &str) -> bool {
+    pub fn is_set(&self, config: &str, value: &str) -> bool {
         self.configs.get(config).is_some_and(|set| set == value)
     }
 

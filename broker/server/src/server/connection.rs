@@ -334,8 +334,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
             _ => self.register().received(incoming.bytes, received),
         }
         let is_fetch = matches!(incoming.api, ApiKey::Fetch | ApiKey::ShareFetch);
-        self.reconnect.is_exempt |=
-            matches!(incoming.api, ApiKey::ShareFetch | ApiKey::ShareAcknowledge);
+        let takes_locks = incoming.api == ApiKey::ShareFetch;
+        self.reconnect.is_exempt |= takes_locks || incoming.api == ApiKey::ShareAcknowledge;
         let begun = {
             let mut beginning = pin!(dispatch::begin(&self.broker, &mut self.context, incoming));
             match beginning.as_mut().now_or_never() {
@@ -358,9 +358,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Connection<S> {
                             () = self.reconnect.due(), if is_fetch => Err(CloseReason::Reconnect),
                         }
                     };
-                    let (written, begun) = tokio::join!(writing, waiting);
-                    written?;
-                    begun?
+                    if takes_locks {
+                        writing.await?;
+                        // Records that it locked for a client that has left would lose a delivery.
+                        tokio::select! {
+                            biased;
+                            begun = waiting => begun?,
+                            () = self.reader.closed(&mut self.stream) => return Err(CloseReason::Peer),
+                        }
+                    } else {
+                        let (written, begun) = tokio::join!(writing, waiting);
+                        written?;
+                        begun?
+                    }
                 }
             }
         };

@@ -177,6 +177,14 @@ impl FrameReader {
         Ok(true)
     }
 
+    /// Returns if the peer closes the connection between two frames. It keeps what arrives for [`Self::next`].
+    pub(super) async fn closed<S: AsyncRead + Unpin>(&mut self, stream: &mut S) {
+        let is_between_frames = self.partial.is_none() && self.start == self.end;
+        if !is_between_frames || self.fill_buffer(stream).await.is_ok() {
+            std::future::pending::<()>().await;
+        }
+    }
+
     async fn fill_buffer<S>(&mut self, stream: &mut S) -> Result<(), FrameError>
     where
         S: AsyncRead + Unpin,

@@ -3,12 +3,14 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::command::Cmd;
 use strandline_harness::{tools, workspace};
 
 use super::TIMEOUT;
 use crate::suite::Run;
+use crate::suites::admin::Api;
 
 fn page(name: &str) -> Result<String> {
     Ok(std::fs::read_to_string(workspace::root().join("docs/operations").join(name))?)
@@ -50,6 +52,12 @@ pub(super) fn check(run: &Run, cluster: &Cluster) -> Result<()> {
             ),
         }
     }
+    let marker = json!({ "partition": 0, "offset": 4 });
+    let refusal = Api::new(admin).expect(409, "POST /v1/queues/payments/skip", &marker)?;
+    ensure!(
+        refusal.to_string().contains("marker"),
+        "the marker of put-back is taken for a record: {refusal}"
+    );
     let (metrics, monitoring) = (
         cluster.admin(NODES[1], "/metrics/queues")?,
         page("queue-alerts.yml")? + &page("queue-dashboard.json")?,

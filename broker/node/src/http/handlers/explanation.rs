@@ -52,6 +52,7 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
         unchecked.push("Not all brokers reported whether records wait for their key.".into());
         HashMap::new()
     });
+    let has_locks = has_locks(cx, &key)?;
     let partitions = tracks.iter().map(|&(topic, partition, track)| {
         let name = (topic.name.to_string(), partition);
         let owner = owners.get(&name).copied();
@@ -59,7 +60,8 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
         let is_shared = matches!(described.kind, Kind::Share | Kind::Streams);
         PartitionEvidence {
             track,
-            is_read: owner.is_some() || (is_shared && described.topics.contains(&name.0)),
+            is_read: owner.is_some()
+                || (is_shared && (has_locks || described.topics.contains(&name.0))),
             owner: owner.filter(|_| !is_shared),
             last_stable_offset: stable.get(&name).copied(),
             transaction: transactions
@@ -97,6 +99,14 @@ pub(super) async fn explain(cx: &Session, request: ExplainGroup) -> Result<Expla
         unchecked,
         rebalances: evidence.rebalances,
     })
+}
+
+/// Workers that use HTTP are no members, so only their locks show them.
+fn has_locks(cx: &Session, key: &str) -> Result<bool> {
+    let (stored, now_ms) =
+        (cx.metadata()?.tables().share_partitions(key), cx.process.clock.unix_millis());
+    let mut runs = stored.iter().flat_map(|(_, state)| &state.runs);
+    Ok(runs.any(|run| run.holder != 0 && run.until_ms > now_ms))
 }
 
 fn is_paused(cx: &Session, group: &str) -> Result<bool> {

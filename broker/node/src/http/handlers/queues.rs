@@ -1,6 +1,7 @@
 //! Queues: the rights on their topics, and the brokers that a request has to reach.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use strandline_admin::configs::{self, Owner};
 use strandline_admin::groups;
@@ -10,12 +11,14 @@ use strandline_admin_api::types::{
     ResumeQueue, RetryRecord, ReturnDeadLetters, ReturnedDeadLetters, SkipRecord, SkippedRecord,
 };
 use strandline_admin_api::{Code, Page, Paged as _, Result};
+use strandline_client::Isolation;
 use strandline_coordinator::share::{Repair, Repaired};
 use strandline_metadata::{ProposeError, Topic, level};
+use strandline_protocol::record_batch::RecordBatch;
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_queues::{DeadLetters, QueueView, Worker};
-use strandline_security::{Namespace, Operation, Resource};
-use strandline_settings::group_settings::GROUP_SHARE_PAUSED;
+use strandline_security::{Operation, Resource};
+use strandline_settings::group_settings::{GROUP_SHARE_ISOLATION_LEVEL, GROUP_SHARE_PAUSED};
 
 use super::{failed, not_committed};
 use crate::http::session::Session;
@@ -99,16 +102,13 @@ pub(super) async fn delete(
     cx: &Session,
     DeleteQueue { queue, dry_run }: DeleteQueue,
 ) -> Result<()> {
-    let (view, tables) = (find(cx, &queue).await?, cx.metadata()?.tables());
-    let (client, tenant) = (cx.kafka_within(&view.tenant).await?, cx.visitor.tenant());
-    for group in [queue.clone(), view.returns_group()] {
-        if tables.has_group(&Namespace.group_key(tenant, &group)) {
-            let done = match dry_run {
-                true => groups::check_delete(&client, &group).await,
-                false => groups::delete(&client, &group).await,
-            };
-            done.map_err(failed)?;
-        }
+    let (view, client) = (find(cx, &queue).await?, cx.kafka().await?);
+    if cx.metadata()?.tables().has_group(&view.key) {
+        let done = match dry_run {
+            true => groups::check_delete(&client, &queue).await,
+            false => groups::delete(&client, &queue).await,
+        };
+        done.map_err(failed)?;
     }
     let resets = view.configs.keys().map(|name| (name.clone(), None));
     configs::alter_humane(&client, Owner::Group(&queue), resets.collect::<Vec<_>>(), dry_run)
@@ -138,12 +138,46 @@ pub(super) async fn skip(cx: &Session, request: SkipRecord) -> Result<SkippedRec
     if leader != cx.process.node_id {
         return cx.on(leader).call(request).await;
     }
+    check_deliverable(cx, &view, (tp, request.offset)).await?;
     let kind = if request.dry_run { Repair::CheckSkip } else { Repair::Skip };
     let is_in_flight = repair(cx, &view, (tp, request.offset), kind).await? == Repaired::AfterLock;
     Ok(SkippedRecord {
         is_in_flight,
         dead_letter_topic: view.dead_letter_name().map(str::to_owned),
     })
+}
+
+/// As a dead letter, a marker or an aborted record could be put back, and reach a worker.
+async fn check_deliverable(
+    cx: &Session,
+    view: &QueueView,
+    (tp, offset): (TopicPartition, i64),
+) -> Result<()> {
+    let isolation = match view.is_set(GROUP_SHARE_ISOLATION_LEVEL.name, "read_committed") {
+        true => Isolation::ReadCommitted,
+        false => Isolation::ReadUncommitted,
+    };
+    let topic = view.topics.iter().find(|it| it.id == tp.topic_id).map_or("", |it| &it.name);
+    let client = cx.kafka().await?;
+    let fetched =
+        match client.fetch_with(topic, tp.partition, offset, Duration::ZERO, 1, isolation).await {
+            Ok(fetched) if offset < fetched.high_watermark => fetched,
+            Err(error) if error.is_retriable() => return Err(failed(error.into())),
+            // A damaged record can be skipped, and the leader refuses an offset that is out of range.
+            _ => return Ok(()),
+        };
+    let has_it = |batch: &RecordBatch| {
+        (batch.header().base_offset..batch.header().end_offset()).contains(&offset)
+    };
+    let reason = match fetched.committed() {
+        _ if offset >= fetched.end => "workers do not get it before an open transaction has ended",
+        Ok(batches) if !batches.iter().any(has_it) => {
+            "workers never get it, because it is a transaction's marker, aborted or compacted away"
+        }
+        _ => return Ok(()),
+    };
+    Err(Code::Conflict
+        .because(format!("cannot skip offset {offset} of partition {}: {reason}", tp.partition)))
 }
 
 pub(super) async fn retry(cx: &Session, request: RetryRecord) -> Result<()> {

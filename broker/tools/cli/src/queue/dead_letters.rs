@@ -107,7 +107,7 @@ pub(super) async fn put_back(admin: &Client, arguments: PutBack, format: DataFor
     }
     ensure!(
         last.unusable == 0,
-        "{} cannot be put back: they have no content (errors.deadletterqueue.copy.record.enable), or come from a partition that the queue does not read",
+        "{} cannot be put back: they come from a partition that the queue does not read, or have no content, because errors.deadletterqueue.copy.record.enable was off or the record was too large or deleted",
         counted(last.unusable, "dead letter")
     );
     Ok(())

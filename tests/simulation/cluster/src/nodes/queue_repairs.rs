@@ -59,6 +59,7 @@ fn run() {
         ordered: one_in(2),
         configs,
     });
+    cluster.abandon_receive();
     let clients = cluster.product.clients.clone();
     cluster.simulator.spawn(CLIENTS, async move {
         super::clients::queues::write_numbers(&clients, QUEUE, PARTITIONS, RECORDS).await
@@ -215,10 +216,25 @@ impl Cluster {
         Default::default()
     }
 
+    /// A worker leaves during a long poll.
+    fn abandon_receive(&mut self) {
+        let node = pick(&self.nodes());
+        let admin = self.machines[&node].handle.admin.get().unwrap().clone();
+        let poll = ReceiveRecords { wait_ms: 20_000, ..receive(5) };
+        self.simulator.spawn(node, async move {
+            drop(tokio::time::timeout(Duration::from_secs(1), admin.call(poll)).await);
+        });
+        self.run_for(Duration::from_secs(2));
+    }
+
     fn await_records(&mut self, count: i64) {
-        while !has_failed()
-            && self.insist(GetQueue { queue: QUEUE.into() }).summary.counts.waiting != Some(count)
+        while let counts = self.insist(GetQueue { queue: QUEUE.into() }).summary.counts
+            && counts.waiting != Some(count)
+            && !has_failed()
         {
+            if counts.in_flight > 0 {
+                fail(format_args!("a worker that has left gets records"));
+            }
             self.run_for(millis(100..500));
         }
     }
