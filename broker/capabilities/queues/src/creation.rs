@@ -29,6 +29,29 @@ const DEFAULTS: [(&str, &str); 6] = [
 /// A dead letter is larger than its record by the headers that the broker adds.
 const HEADER_BYTES: usize = 64 << 10;
 
+/// The configs that a group already has replace the defaults.
+fn wanted_configs(
+    settings: &Settings,
+    existing: Option<QueueView>,
+    request: &CreateQueue,
+) -> Result<BTreeMap<String, String>> {
+    let mut wanted: BTreeMap<_, _> =
+        DEFAULTS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    let prefix = settings.get(&ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
+    wanted.insert(GROUP_DEAD_LETTER_TOPIC.name.to_owned(), format!("{prefix}{}", request.queue));
+    wanted.extend(existing.into_iter().flat_map(|it| it.configs));
+    wanted.extend(request.configs.clone());
+    if request.ordered {
+        let ordering = GROUP_SHARE_ORDERING.name;
+        ensure!(
+            request.configs.get(ordering).is_none_or(|it| it == "key"),
+            "an ordered queue needs {ordering}=key"
+        );
+        wanted.insert(ordering.to_owned(), "key".to_owned());
+    }
+    Ok(wanted)
+}
+
 /// `client` has the user's rights, and `metadata` is current.
 ///
 /// # Errors
@@ -51,20 +74,7 @@ pub async fn create(
     );
     ensure!(existing.as_ref().is_none_or(|it| it.topics.is_empty()), taken("a queue"));
 
-    let mut wanted: BTreeMap<_, _> =
-        DEFAULTS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-    let prefix = settings.get(&ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
-    wanted.insert(GROUP_DEAD_LETTER_TOPIC.name.to_owned(), format!("{prefix}{queue}"));
-    wanted.extend(existing.into_iter().flat_map(|it| it.configs));
-    wanted.extend(request.configs.clone());
-    if request.ordered {
-        let ordering = GROUP_SHARE_ORDERING.name;
-        ensure!(
-            request.configs.get(ordering).is_none_or(|it| it == "key"),
-            "an ordered queue needs {ordering}=key"
-        );
-        wanted.insert(ordering.to_owned(), "key".to_owned());
-    }
+    let wanted = wanted_configs(settings, existing, request)?;
     let (topic, dead_letters) =
         (request.topic.as_ref().unwrap_or(queue), wanted[GROUP_DEAD_LETTER_TOPIC.name].trim());
     ensure!(topic != dead_letters, "a queue cannot read its own dead-letter topic");

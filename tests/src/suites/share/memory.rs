@@ -51,7 +51,9 @@ pub(super) fn check(run: &Run) -> Result<()> {
     let listed = Api::new(broker.admin()).column("/v1/queues", "queue")?.len();
     let needed = requests(&broker.metrics()?) - before;
     ensure!(listed == QUEUES && needed < 10.0, "{listed} queues are listed with {needed} requests");
-    let peak = broker.process().status_bytes("VmHWM").context("the broker is gone")?;
+    // The pages of the program are no part of `memory`.
+    let peak =
+        broker.process().status_bytes("VmHWM")? - broker.process().status_bytes("RssFile")?;
     ensure!(peak < MEMORY, "the broker has used {peak} bytes");
     broker.stop()
 }

@@ -162,7 +162,7 @@ async fn check_deliverable(
     let fetched =
         match client.fetch_with(topic, tp.partition, offset, Duration::ZERO, 1, isolation).await {
             Ok(fetched) if offset < fetched.high_watermark => fetched,
-            Err(error) if error.is_retriable() => return Err(failed(error.into())),
+            Err(error) if error.is_retriable() => return Err(failed(error)),
             // A damaged record can be skipped, and the leader refuses an offset that is out of range.
             _ => return Ok(()),
         };
