@@ -68,7 +68,8 @@ fn groups(api: &Api, bootstrap: &str) -> Result<()> {
     let reset =
         api.expect(200, &format!("POST {path}/offsets"), &json!({ "topic": "a", "to": "1" }))?;
     ensure!(
-        reset["partitions"] == json!([{ "partition": 0, "before": null, "after": 1 }]),
+        reset["partitions"]
+            == json!([{ "partition": 0, "before": null, "after": 1, "repeats": 0 }]),
         "{reset}"
     );
     ensure!(api.column(&format!("{path}/offsets"), "lag")? == [2]);
