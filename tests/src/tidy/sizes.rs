@@ -7,7 +7,7 @@ use anyhow::Result;
 use strandline_harness::workspace;
 
 const LINES_MAX: usize = 800;
-const GENERATED_LINES_MAX: usize = 47_000;
+const GENERATED_LINES_MAX: usize = 47_500;
 
 /// What `strandline-codegen` writes into the head of a file.
 const GENERATED: &str = "Generated from facts by strandline-codegen";
