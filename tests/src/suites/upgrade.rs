@@ -99,7 +99,8 @@ impl Queue {
             &[("retention.ms", "-1")],
         )?;
         with_client(bootstrap, async |client| {
-            configure_group(&client, Self::NAME, &[("share.ordering", "key")]).await?;
+            let configs = [("share.ordering", "key"), ("share.delivery.count.limit", "10")];
+            configure_group(&client, Self::NAME, &configs).await?;
             let records = [("failing", Some("job")), ("other", Some("job"))].repeat(6);
             Ok(client.produce(Self::NAME, 0, batch(&records, None)?.to_bytes()).await?)
         })?;
@@ -112,7 +113,11 @@ impl Queue {
         self.finished += 1;
         with_client(&self.bootstrap, async |client| {
             let mut worker = ShareMember::join(&client, Self::NAME, Self::NAME).await?;
-            let acquired = worker.acquire().await?;
+            let mut acquired = worker.acquire().await?;
+            // A record that has often failed comes alone.
+            if acquired.len() == 1 {
+                acquired.extend(worker.acquire().await?);
+            }
             ensure!(acquired == [0, next].into(), "it has delivered {acquired:?}");
             worker.acknowledge(0..=0, RELEASE).await?;
             worker.acknowledge(next..=next, ACCEPT).await
