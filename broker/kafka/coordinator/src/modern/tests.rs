@@ -179,8 +179,8 @@ fn members_of_a_share_group_read_the_same_partitions() {
         send(&mut group, 0, &request(member, 0));
     }
     let total: usize = group.members().map(|member| member.target.len()).sum();
-    assert_eq!(total, 4, "as many partitions as there are");
+    assert_eq!(total, 8, "each partition has two members");
     let (answer, _) = send(&mut group, 1, &request("a", 1));
-    assert_eq!((answer.member_epoch, answer.assignment.map(|a| a.len())), (3, Some(2)));
+    assert_eq!((answer.member_epoch, answer.assignment.map(|a| a.len())), (3, Some(3)));
     assert_eq!(group.validate_epoch("a", 3), Err(ErrorCode::GroupIdNotFound));
 }

@@ -11,7 +11,7 @@ use siphasher::sip::SipHasher13;
 use super::{Run, SharePartition, State};
 
 /// How long a released record is kept from the member that has released it.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PREFERENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The hash of a member's id. It is stored, so it must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl RecentMembers {
     pub(super) fn offer(&self, run: &mut Run, now: Duration, lock: Duration) {
         let mut recent = self.0.iter().flatten();
         let has_other = recent.any(|(other, at)| Some(*other) != run.member && now < *at + lock);
-        (run.state, run.until) = (State::Available, now + PATIENCE);
+        (run.state, run.until) = (State::Available, now + PREFERENCE_TIMEOUT);
         run.member = run.member.filter(|_| has_other);
     }
 }
