@@ -424,13 +424,14 @@ impl MemoryBudget {
 
     /// Bytes for the tail cache now: its share, and what other pools leave unused. An eighth of that stays free,
     /// because the cache is made smaller only after they have grown. `held` is what the process has without the cache:
-    /// the allocator keeps a part of what was freed. It includes uploads, for which the cache goes below its share.
+    /// the allocator keeps a part of what was freed. It includes uploads, for which the cache gives up as much as seven
+    /// eighths of its share.
     pub fn tail_cache_bytes(&self, held: u64) -> u64 {
         let share = self.pool(PoolName::TailCache).limit;
         let others = self.pools.iter().filter(|pool| pool.name != PoolName::TailCache);
         let unused: u64 = others.map(|pool| pool.limit.saturating_sub(pool.used())).sum();
         let total: u64 = self.pools.iter().map(|pool| pool.limit).sum();
-        let least = share - (upload_memory(total) - UPLOAD_BYTES_MIN);
+        let least = share - (upload_memory(total) - UPLOAD_BYTES_MIN).min(share / 8 * 7);
         total.saturating_sub(held).clamp(least, share + unused / 8 * 7)
     }
 
@@ -468,12 +469,12 @@ mod tests {
     #[test]
     fn the_tail_cache_borrows_what_others_leave() {
         let budget = MemoryBudget::new(1600);
-        assert_eq!(budget.tail_cache_bytes(0), 240 + 1360 / 8 * 7);
+        assert_eq!(budget.tail_cache_bytes(0), 192 + 1408 / 8 * 7);
         assert_eq!(budget.tail_cache_bytes(500), 1600 - 500);
-        assert_eq!(budget.tail_cache_bytes(5000), 240);
+        assert_eq!(budget.tail_cache_bytes(5000), 192);
         let requests = budget.requests().try_reserve(320);
         budget.pool(PoolName::TailCache).report(1000);
-        assert_eq!(budget.tail_cache_bytes(0), 240 + 1040 / 8 * 7);
+        assert_eq!(budget.tail_cache_bytes(0), 192 + 1088 / 8 * 7);
         drop(requests);
     }
 
@@ -486,7 +487,10 @@ mod tests {
         let budget = MemoryBudget::new(16_000 * MIB);
         assert_eq!(budget.tail_cache_bytes(12_000 * MIB), 4_000 * MIB);
         assert_eq!(budget.tail_cache_bytes(13_000 * MIB), 3_000 * MIB);
-        assert_eq!(budget.tail_cache_bytes(u64::MAX), (2_400 - 2_000 + 128) * MIB);
+        assert_eq!(budget.tail_cache_bytes(u64::MAX), 1_920 / 8 * MIB);
+        for gibibytes in 1..=256 {
+            assert!(MemoryBudget::new(gibibytes << 30).tail_cache_bytes(u64::MAX) >= 64 * MIB);
+        }
     }
 
     #[tokio::test(start_paused = true)]
