@@ -33,8 +33,8 @@ const RECORDS_MAX: u16 = 1_000;
 const WAIT_MS_MAX: u16 = 20_000;
 const FETCH_BYTES: i32 = 4 << 20;
 
-/// How long a receive waits at one of several leaders. Waiting at all of them at once would lock more
-/// records than the worker wants.
+/// How long a receive waits at one leader. Waiting at all of them at once would lock more records than
+/// the worker wants, and a fetch that has begun still locks records after its worker has left.
 const TURN: Duration = Duration::from_millis(100);
 
 /// How long an acknowledgement waits for a leader.
@@ -97,8 +97,7 @@ impl Worker<'_> {
             );
             for (leader, partitions) in &leaders {
                 let left = deadline.saturating_duration_since(Instant::now());
-                let wait = if leaders.len() == 1 { left } else { left.min(turn) };
-                match self.fetch(*leader, partitions, (count, wait)).await {
+                match self.fetch(*leader, partitions, (count, left.min(turn))).await {
                     Ok(received) if !received.records.is_empty() => return Ok(received),
                     Err(error) if !is_unavailable(&error) => return Err(error),
                     result => outcome = outcome.or(result),

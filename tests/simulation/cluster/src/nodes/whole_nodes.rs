@@ -185,7 +185,10 @@ impl Cluster {
     where
         E: Endpoint<Response: Send + Sync> + Send + Sync + 'static,
     {
-        let admin = self.machines[&node].handle.admin.get().unwrap().clone();
+        let Some(admin) = self.machines[&node].handle.admin.get().cloned() else {
+            // It has only just been started, and its port is still closed.
+            return Arc::new(OnceLock::from(None));
+        };
         let answer = Arc::new(OnceLock::new());
         let shared = Arc::clone(&answer);
         self.simulator.spawn(node, async move {
