@@ -110,7 +110,7 @@ pub(super) async fn configs(cx: &Session, request: ListGroupConfigs) -> Result<P
         group: group.to_string(),
         configs: (**configs).clone(),
     });
-    Ok(request.page(groups, |of| of.group.clone()))
+    Ok(request.page(groups, |configs| configs.group.clone()))
 }
 
 pub(super) async fn alter_configs(cx: &Session, request: AlterGroupConfigs) -> Result<()> {

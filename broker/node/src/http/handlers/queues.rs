@@ -68,15 +68,15 @@ pub(super) async fn list(cx: &Session, request: ListQueues) -> Result<Page<Queue
         // While a group moves, two brokers can report it.
         let queues =
             cx.gather(request.broker, of).await?.into_iter().map(|it| (it.queue.clone(), it));
-        return Ok(
-            request.page(queues.collect::<BTreeMap<_, _>>().into_values(), |of| of.queue.clone())
-        );
+        return Ok(request.page(queues.collect::<BTreeMap<_, _>>().into_values(), |summary| {
+            summary.queue.clone()
+        }));
     }
     let metadata = cx.current_metadata().await?;
     let mut views = QueueView::coordinated(metadata, Some(cx.visitor.tenant().name()));
     views.retain(|view| cx.visitor.may(Operation::Describe, Resource::group(&view.name)));
     let views: Vec<_> = views.into_iter().map(|view| visible(cx, view)).collect();
-    Ok(request.page(cx.serving()?.queues.summaries(&views).await, |of| of.queue.clone()))
+    Ok(request.page(cx.serving()?.queues.summaries(&views).await, |summary| summary.queue.clone()))
 }
 
 pub(super) async fn get(cx: &Session, GetQueue { queue }: GetQueue) -> Result<Queue> {
