@@ -197,6 +197,18 @@ impl Run {
         self.outcome.passed + self.outcome.failures.len() as u64
     }
 
+    /// Frees the disk of all that the checks so far have written, unless one has failed.
+    ///
+    /// # Errors
+    /// If the directory cannot be emptied.
+    pub fn clear_dir(&self) -> Result<()> {
+        if self.outcome.failures.is_empty() {
+            std::fs::remove_dir_all(self.dir())?;
+            std::fs::create_dir(self.dir())?;
+        }
+        Ok(())
+    }
+
     /// Whether nothing was checked or skipped.
     pub(crate) fn is_empty(&self) -> bool {
         self.checks() == 0 && self.outcome.skipped.is_empty()

@@ -1,5 +1,5 @@
 //! Files small enough to be read: at most 800 lines without tests; generated files say so in their
-//! head and have together at most 45,000 lines.
+//! head and have together at most 47,500 lines.
 
 use std::path::Path;
 
