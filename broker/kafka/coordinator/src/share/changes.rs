@@ -88,13 +88,14 @@ impl Write {
 }
 
 impl SharePartitions {
-    /// Has the current states of some partitions of one group stored.
+    /// Has the current states of some partitions of one group stored, and wakes their fetches.
     pub(super) fn store<'a>(
         self: &Arc<Self>,
         partitions: impl IntoIterator<Item = &'a Arc<LeaderSharePartition>>,
     ) {
         let claim = |shared: &&Arc<LeaderSharePartition>| {
             let mut held = shared.held.lock();
+            held.wake_fetches();
             !shared.has_settled(held.version) && !std::mem::replace(&mut held.is_storing, true)
         };
         let claimed: Vec<_> = partitions.into_iter().filter(claim).cloned().collect();

@@ -47,6 +47,18 @@ pub(super) struct LockedState {
     pub(super) opened: Duration,
     memory: GroupReservation,
     waits: Vec<Weak<DelayedFetch>>,
+    /// The state has changed since `waits` were last woken.
+    has_news: bool,
+}
+
+impl LockedState {
+    /// Called when a request has made all its changes. If its acknowledgement woke the others, they
+    /// would all read the records that the same request is about to acquire.
+    pub(super) fn wake_fetches(&mut self) {
+        if std::mem::take(&mut self.has_news) {
+            self.waits.drain(..).filter_map(|wait| wait.upgrade()).for_each(|wait| wait.wake());
+        }
+    }
 }
 
 /// The state that a result depends on.
@@ -68,7 +80,7 @@ impl LeaderSharePartition {
     ) -> Self {
         let (now, opened) =
             (Duration::from_millis(clock.unix_millis().unsigned_abs()), clock.monotonic());
-        let (machine, (version, is_storing, has_abandoned, lacks_deadlines, waits)) =
+        let (machine, (version, is_storing, has_abandoned, lacks_deadlines, waits, has_news)) =
             (load(now), Default::default());
         let held = LockedState {
             machine,
@@ -79,6 +91,7 @@ impl LeaderSharePartition {
             opened,
             memory,
             waits,
+            has_news,
         };
         let (clock_offset, durable) = (now.saturating_sub(opened), watch::Sender::new(Ok(0)));
         Self { group, partition, leader_epoch, clock_offset, held: held.into(), durable }
@@ -113,7 +126,7 @@ impl LeaderSharePartition {
         let is_new = held.machine.take_changed();
         if is_new {
             held.version += 1;
-            held.waits.drain(..).filter_map(|wait| wait.upgrade()).for_each(|wait| wait.wake());
+            held.has_news = true;
         }
         (result, Version { number: held.version, is_new })
     }
