@@ -6,6 +6,7 @@ mod keys;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -330,7 +331,7 @@ impl Fetch<'_> {
             };
             if let Some(offset) = self.broker.shares.look(shared, next) {
                 read_from.push((*tp, shared, offset));
-                entries.push(entry(*tp, shared, offset, self.request.max_bytes));
+                entries.push(entry(*tp, shared, offset, self.partition_bytes(shared)));
             }
         }
         let round = start_round(self.broker, self.context, &entries, limits);
@@ -391,6 +392,18 @@ impl Fetch<'_> {
         }
     }
 
+    /// Small records would otherwise be read and unpacked many times, before a fetch acquires them.
+    /// An ordered group reads further, for the keys.
+    fn partition_bytes(&self, shared: &LeaderSharePartition) -> i32 {
+        let record_bytes = i32::try_from(shared.record_bytes.load(Relaxed)).unwrap_or(i32::MAX);
+        if record_bytes == 0 || self.consumer.settings.limits.is_ordered {
+            return self.request.max_bytes;
+        }
+        // Twice the expected size, because the first batch may begin before the offset.
+        let expected = record_bytes.saturating_mul(self.request.max_records);
+        self.request.max_bytes.min(expected.saturating_mul(2))
+    }
+
     /// Locks up to `count` of the records that were read from `offset` on, and returns their batches.
     async fn acquire(
         &self,
@@ -400,6 +413,8 @@ impl Fetch<'_> {
         count: i64,
     ) -> Result<(Vec<Acquired>, Records), ErrorCode> {
         let (records, aborted) = (data.records.unwrap_or_default(), data.aborted_transactions);
+        let read = usize::try_from(count_records(&records)).unwrap_or(usize::MAX);
+        shared.record_bytes.store(records.len().checked_div(read).unwrap_or(0), Relaxed);
         let batches = batches(offset, &records, &aborted.unwrap_or_default());
         let decoder = Decoder { broker: self.broker, context: self.context, records: &records };
         let batches = decoder.with_keys(batches, shared.wanted_keys()).await?;
@@ -437,6 +452,7 @@ fn entry(tp: TopicPartition, shared: &LeaderSharePartition, offset: i64, max_byt
         tp: Some(tp),
         partition: Ok(Arc::clone(&shared.partition)),
         nearby: None,
+        has_zstd: false,
     }
 }
 

@@ -1,6 +1,7 @@
 //! One share partition at its leader: the state machine with its clock, its memory and the fetches that wait for it.
 
 use std::ops::Range;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -29,6 +30,8 @@ pub struct LeaderSharePartition {
     /// The wall clock minus the monotonic one. It is fixed, so that a clock that is set ends no lock.
     clock_offset: Duration,
     pub(super) held: Mutex<LockedState>,
+    /// The mean size of the records that were read last, or 0.
+    pub record_bytes: AtomicUsize,
     /// The number of the last durable state, or why there will be none.
     pub(super) durable: watch::Sender<Result<u64, ErrorCode>>,
 }
@@ -94,7 +97,8 @@ impl LeaderSharePartition {
             has_news,
         };
         let (clock_offset, durable) = (now.saturating_sub(opened), watch::Sender::new(Ok(0)));
-        Self { group, partition, leader_epoch, clock_offset, held: held.into(), durable }
+        let (held, record_bytes) = (held.into(), AtomicUsize::new(0));
+        Self { group, partition, leader_epoch, clock_offset, held, record_bytes, durable }
     }
 
     /// Brings the state machine up to date, and passes it to `change`. The caller has a new state stored.
