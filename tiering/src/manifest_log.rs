@@ -166,6 +166,11 @@ pub trait ManifestLog: Send + Sync {
         false
     }
 
+    /// How long the topic keeps its records; `None` for no limit.
+    fn retention(&self, _tp: TopicPartition) -> Option<std::time::Duration> {
+        None
+    }
+
     /// The log start offset, if the footers of new objects may record it.
     fn log_start_for_footer(&self, _tp: TopicPartition) -> Option<i64> {
         None

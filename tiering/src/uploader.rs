@@ -166,6 +166,7 @@ impl Uploader {
         let encoding = Encoding {
             compresses: is_packed && self.options.compresses,
             finds_min_timestamp: is_packed,
+            retention: self.writer.log.retention(tp),
         };
         let Rewrite { last_source_id, created_at_ms, merged } =
             rewrite.unwrap_or_else(|| Rewrite {

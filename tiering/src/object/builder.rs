@@ -1,7 +1,10 @@
 //! Computes the checksums, index and footer of an object while its batches are streamed.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use object_store::path::Path;
+use strandline_protocol::compression::Codec;
 use strandline_protocol::record_batch::{BatchHeader, ControlRecord, RecordBatch};
 use strandline_protocol::{TopicPartition, Uuid};
 
@@ -25,12 +28,28 @@ const INDEX_INTERVAL_MIN: u64 = 64 * 1024;
 /// A batch whose records take more memory leaves the smallest timestamp unknown.
 const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
 
+/// With a shorter retention, lz4 batches are not compressed again. Their objects would shrink by a
+/// fifth, which is worth less than the CPU time.
+const LZ4_RECOMPRESSION_FROM: Duration = Duration::from_hours(24);
+
+/// With a shorter retention, lz4 batches are not decoded for their smallest timestamp. A replay of a
+/// time range then has to read all later objects, which only a long history makes too slow.
+const LZ4_DECODING_FROM: Duration = Duration::from_hours(30 * 24);
+
 /// How much work goes into an object.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Encoding {
     pub(crate) compresses: bool,
     /// It needs a pass over all records, also the compressed ones.
     pub(crate) finds_min_timestamp: bool,
+    /// How long the topic keeps its records; `None` for no limit.
+    pub(crate) retention: Option<Duration>,
+}
+
+impl Encoding {
+    fn expires_within(&self, time: Duration) -> bool {
+        self.retention.is_some_and(|retention| retention < time)
+    }
 }
 
 /// What a merged object takes over from its sources.
@@ -103,7 +122,7 @@ impl ObjectBuilder {
     pub(crate) fn new(identity: ObjectIdentity, facts: SegmentFacts) -> Self {
         let index_interval = (facts.size_bytes / INDEX_ENTRIES_TARGET).max(INDEX_INTERVAL_MIN);
         let next_offset = identity.base_offset;
-        let Encoding { compresses, finds_min_timestamp } = identity.encoding;
+        let Encoding { compresses, finds_min_timestamp, .. } = identity.encoding;
         Self {
             compressor: compresses.then(BlockCompressor::new).flatten(),
             min_timestamp: finds_min_timestamp.then_some(i64::MAX),
@@ -152,6 +171,9 @@ impl ObjectBuilder {
             let batch = RecordBatch::parse(&batches.slice(at..at + header.total_len()))
                 .and_then(|batch| batch.verify_crc().map(|()| batch))
                 .map_err(|error| self.bad_source(error.to_string()))?;
+            if matches!(header.attributes.codec(), Ok(Codec::Lz4)) {
+                self.save_work_on_lz4();
+            }
             if !header.attributes.is_control() {
                 let smaller =
                     |min: i64| Some(min.min(batch.min_timestamp(DECOMPRESSED_BYTES_MAX).ok()?));
@@ -167,6 +189,17 @@ impl ObjectBuilder {
             None => stored.push(batches),
         }
         Ok(())
+    }
+
+    fn save_work_on_lz4(&mut self) {
+        let encoding = self.identity.encoding;
+        if encoding.expires_within(LZ4_DECODING_FROM) {
+            self.min_timestamp = None;
+        }
+        // The first batch decides, because the footer needs the lengths of all blocks or of none.
+        if self.position == 0 && encoding.expires_within(LZ4_RECOMPRESSION_FROM) {
+            self.compressor = None;
+        }
     }
 
     fn see(&mut self, header: &BatchHeader, max_timestamp: i64) -> Result<(), TierError> {

@@ -31,6 +31,7 @@ pub(crate) struct MemoryLog {
     plan: Box<CommitPlan>,
     /// Some readers may know neither compressed nor merged objects.
     pub(crate) is_level_4: AtomicBool,
+    pub(crate) retention: Mutex<Option<std::time::Duration>>,
 }
 
 #[derive(Default)]
@@ -52,7 +53,8 @@ impl MemoryLog {
     pub(crate) fn with_plan(
         plan: impl Fn(u64) -> Option<CommitFault> + Send + Sync + 'static,
     ) -> Arc<Self> {
-        Arc::new(Self { inner: Mutex::default(), plan: Box::new(plan), is_level_4: false.into() })
+        let (inner, is_level_4, retention) = Default::default();
+        Arc::new(Self { inner, plan: Box::new(plan), is_level_4, retention })
     }
 
     /// A broker of the cluster starts on a data directory.
@@ -252,6 +254,10 @@ impl ManifestLog for MemoryLog {
 
     fn allows_packed_objects(&self) -> bool {
         !self.is_level_4.load(Ordering::Relaxed)
+    }
+
+    fn retention(&self, _: TopicPartition) -> Option<std::time::Duration> {
+        *self.retention.lock()
     }
 
     async fn members(&self) -> Vec<Member> {

@@ -146,13 +146,17 @@ async fn uploaded(log: &TestLog) -> Fixture {
 
 /// Batches of JSON, with some random ones between them.
 fn json_log(rng: &mut SmallRng, batches: usize) -> TestLog {
+    json_log_with(Codec::None, rng, batches)
+}
+
+fn json_log_with(codec: Codec, rng: &mut SmallRng, batches: usize) -> TestLog {
     let mut log = TestLog::default();
     for number in 0..batches {
         if number % 100 == 50 {
             log.grow(rng, 1, Shape { batch_bytes: 600_000, records_max: 3, gaps: 0 }, 0);
         }
         let (base_offset, timestamps) = (log.end_offset, vec![NOW_MS + number as i64; 200]);
-        let mut builder = RecordBatchBuilder::new(Codec::None).base_offset(base_offset);
+        let mut builder = RecordBatchBuilder::new(codec).base_offset(base_offset);
         builder = builder.leader_epoch(0);
         for timestamp in &timestamps {
             let user = rng.random_range(0..1_000);
@@ -475,4 +479,27 @@ async fn a_time_range_skips_the_objects_outside_it() {
     assert_eq!(skip(NOW_MS + 10..NOW_MS + 20, 0).await, 2_000);
     assert_eq!(skip(NOW_MS + 10..NOW_MS + 20, 2_100).await, 2_100);
     assert_eq!(skip(NOW_MS + 10..NOW_MS + 20, 4_000).await, log.end_offset);
+}
+
+#[tokio::test]
+async fn lz4_batches_get_less_work_with_a_short_retention() {
+    let log = json_log_with(Codec::Lz4, &mut rng(83), 40);
+    let original = log.expected(0, i64::MAX).len() as u64;
+    for (hours, is_recompressed, is_decoded) in [
+        (None, true, true),
+        (Some(720), true, true),
+        (Some(24), true, false),
+        (Some(23), false, false),
+    ] {
+        let fixture = Fixture::new(options());
+        *fixture.log.retention.lock() = hours.map(|hours| HOUR * hours);
+        fixture.upload_all(tp(0), 0, log.segments(0, 10)).await;
+        let size: u64 = stored(&fixture).await.iter().map(|object| object.size).sum();
+        assert_eq!(size < original, is_recompressed, "{hours:?}: {size} of {original} bytes");
+        let times = NOW_MS + 10..NOW_MS + 20;
+        let skip = async |from| fixture.tier.skip_outside(tp(0), &times, from).await.unwrap();
+        assert_eq!(skip(0).await, 2_000, "{hours:?}");
+        assert_eq!(skip(4_000).await, if is_decoded { log.end_offset } else { 4_000 }, "{hours:?}");
+        assert_reads(&fixture, &log, 0, 1 << 20).await;
+    }
 }

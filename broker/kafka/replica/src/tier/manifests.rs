@@ -1,6 +1,7 @@
 //! Manifests live in the metadata group: a change is one `CommitTier` command.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use strandline_metadata::records::{CommitTier, SetTierStore, TierEntry};
@@ -27,6 +28,7 @@ const STAYS: i8 = 3;
 #[derive(Debug, Clone)]
 pub struct MetadataManifests {
     metadata: Metadata,
+    settings: Arc<Settings>,
     /// From then on every broker that is not fenced has been heard; `None` for a broker alone.
     siblings_known: Option<Instant>,
 }
@@ -34,11 +36,11 @@ pub struct MetadataManifests {
 impl MetadataManifests {
     /// Manifests of the cluster that `metadata` describes.
     #[must_use]
-    pub fn new(metadata: Metadata, settings: &Settings) -> Self {
+    pub fn new(metadata: Metadata, settings: &Arc<Settings>) -> Self {
         let in_cluster = settings.get(&CLUSTER_LISTENER).is_some();
         // A copy of the whole cluster fences the originals within the session timeout of its first leader.
         let settled = || Instant::now() + 2 * settings.get(&BROKER_SESSION_TIMEOUT_MS);
-        Self { metadata, siblings_known: in_cluster.then(settled) }
+        Self { metadata, settings: Arc::clone(settings), siblings_known: in_cluster.then(settled) }
     }
 }
 
@@ -73,6 +75,11 @@ impl ManifestLog for MetadataManifests {
 
     fn allows_packed_objects(&self) -> bool {
         level::allows(self.metadata.topology().stored_level(), level::PACKED_OBJECTS)
+    }
+
+    fn retention(&self, tp: TopicPartition) -> Option<Duration> {
+        let config = self.settings.topic(&self.metadata.topology().topic(&tp.topic_id)?.configs);
+        config.retention.filter(|_| config.cleanup_delete)
     }
 
     fn log_start_for_footer(&self, tp: TopicPartition) -> Option<i64> {

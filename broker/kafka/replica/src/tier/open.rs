@@ -85,7 +85,7 @@ pub struct TierSurroundings {
 /// reports that the prefix belongs to another cluster (I20). A store that is unavailable or rejects
 /// the credentials is not an error: the tier's driver reports the cause and keeps retrying.
 pub async fn open(
-    settings: &Settings,
+    settings: &Arc<Settings>,
     metadata: &Metadata,
     surroundings: TierSurroundings,
     followed: Option<Arc<dyn ManifestLog>>,
