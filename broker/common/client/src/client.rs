@@ -16,7 +16,6 @@ use strandline_protocol::messages::{
 use tokio::sync::Mutex;
 
 use crate::bootstrap::bootstrap_addresses;
-use crate::fetch_many::fetch_request;
 use crate::{ClientError, Confinement, Connection, Fetched, Forwarder, Isolation, Security};
 
 /// `ListOffsets`: the log start offset.
@@ -81,6 +80,7 @@ pub struct Client {
     /// Takes the place of all addresses.
     forwarder: Option<Arc<dyn Forwarder>>,
     options: ClientOptions,
+    pub(crate) accepts_zstd: bool,
     state: Mutex<State>,
 }
 
@@ -110,7 +110,8 @@ impl Client {
     /// If none is available.
     pub async fn connect(bootstrap: &str, options: ClientOptions) -> Result<Self, ClientError> {
         let bootstrap = bootstrap_addresses(bootstrap)?;
-        let client = Self { bootstrap, forwarder: None, options, state: Mutex::default() };
+        let state = Mutex::default();
+        let client = Self { bootstrap, forwarder: None, options, accepts_zstd: false, state };
         client.any().await?;
         Ok(client)
     }
@@ -125,7 +126,15 @@ impl Client {
     ) -> Result<Self, ClientError> {
         let any = Connection::forwarded(Arc::clone(&forwarder), None, &options).await?;
         let state = Mutex::new(State { any: Some(Arc::new(any)), ..State::default() });
-        Ok(Self { bootstrap: Vec::new(), forwarder: Some(forwarder), options, state })
+        let (bootstrap, forwarder) = (Vec::new(), Some(forwarder));
+        Ok(Self { bootstrap, forwarder, options, accepts_zstd: false, state })
+    }
+
+    /// Lets brokers send zstd batches in place of uncompressed ones, which spares them the unpacking.
+    /// It does not suit a caller that copies batches, because other consumers may lack that codec.
+    #[must_use]
+    pub fn accepting_zstd(self) -> Self {
+        Self { accepts_zstd: true, ..self }
     }
 
     /// A connection to any broker.
@@ -411,8 +420,8 @@ impl Client {
         bytes_max: i32,
         isolation: Isolation,
     ) -> Result<Fetched, ClientError> {
-        let request =
-            fetch_request(topic, &[(partition, offset)], (bytes_max, bytes_max), wait, isolation);
+        let limits = (bytes_max, bytes_max);
+        let request = self.fetch_request(topic, &[(partition, offset)], limits, wait, isolation);
         self.led(topic, || async {
             let leader = self.leader(topic, partition).await?;
             let version = leader.version::<FetchRequest>()?.min(FETCH_BY_NAME);

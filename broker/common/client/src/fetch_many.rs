@@ -35,7 +35,7 @@ impl Client {
         let mut asked = Vec::new();
         for (leader, led) in &leaders {
             let limits = (RESPONSE_BYTES_MAX, bytes_max);
-            let request = fetch_request(topic, led, limits, Duration::ZERO, isolation);
+            let request = self.fetch_request(topic, led, limits, Duration::ZERO, isolation);
             asked.push(async move {
                 let version = leader.version::<FetchRequest>().ok()?.min(FETCH_BY_NAME);
                 leader.request_at(&request, version).await.ok()
@@ -47,35 +47,37 @@ impl Client {
         let fetched = found.map(|found| (found.partition_index, Fetched::of(found, isolation)));
         fetched.filter(|(_, fetched)| !fetched.records.is_empty()).collect()
     }
-}
 
-/// A consumer's request without a session, with limits for the response and for each partition.
-pub(crate) fn fetch_request(
-    topic: &str,
-    positions: &[(i32, i64)],
-    (max_bytes, partition_max_bytes): (i32, i32),
-    wait: Duration,
-    isolation: Isolation,
-) -> FetchRequest {
-    let partitions = positions.iter().map(|&(partition, fetch_offset)| FetchPartition {
-        partition,
-        current_leader_epoch: -1,
-        fetch_offset,
-        partition_max_bytes,
-        ..Default::default()
-    });
-    FetchRequest {
-        isolation_level: isolation as i8,
-        replica_id: -1,
-        max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
-        min_bytes: 1,
-        max_bytes,
-        session_epoch: -1,
-        topics: vec![FetchTopic {
-            topic: topic.into(),
-            partitions: partitions.collect(),
+    /// A consumer's request without a session, with limits for the response and for each partition.
+    pub(crate) fn fetch_request(
+        &self,
+        topic: &str,
+        positions: &[(i32, i64)],
+        (max_bytes, partition_max_bytes): (i32, i32),
+        wait: Duration,
+        isolation: Isolation,
+    ) -> FetchRequest {
+        let partitions = positions.iter().map(|&(partition, fetch_offset)| FetchPartition {
+            partition,
+            current_leader_epoch: -1,
+            fetch_offset,
+            partition_max_bytes,
             ..Default::default()
-        }],
-        ..Default::default()
+        });
+        FetchRequest {
+            isolation_level: isolation as i8,
+            replica_id: -1,
+            max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
+            min_bytes: 1,
+            max_bytes,
+            session_epoch: -1,
+            accepts_zstd: self.accepts_zstd,
+            topics: vec![FetchTopic {
+                topic: topic.into(),
+                partitions: partitions.collect(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        }
     }
 }

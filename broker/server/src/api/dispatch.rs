@@ -132,7 +132,7 @@ pub async fn begin(
         let bytes_max = limited.map(|charge| broker.quotas.response_bytes_max(charge));
         let fetching = Box::pin(fetch::handle(broker, context, request, bytes_max));
         let (mut fetched, computed) = response.measure(fetching).await;
-        let sent = limited.map(|charge| (charge, fetched.record_bytes()));
+        let sent = limited.map(|charge| (charge, fetched.original_bytes));
         let pause = response.charge(computed, sent);
         response.observe();
         let mut reply = response.encode(&mut fetched.response, pause);

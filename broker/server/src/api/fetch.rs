@@ -18,10 +18,11 @@ use tokio::time::Instant;
 
 use self::entry::{Entry, start_round};
 pub use self::session::FetchSessions;
-use strandline_replica::read::{Limits, count_records, has_only_gaps};
+use strandline_replica::read::{Limits, count_records, has_only_gaps, packed_as_zstd};
 use strandline_replica::{DelayedFetch, Isolation, Partition};
 use strandline_resources::{Reservation, TimeSlice};
 use strandline_security::{Operation, Resource};
+use strandline_settings::CompressionType;
 use strandline_settings::broker_settings::REPLICA_SELECTOR_CLASS;
 use strandline_tenancy::Rate;
 
@@ -30,6 +31,9 @@ use self::session_partitions::Wanted;
 use super::leader_hints::{LeaderHints, LeaderNode};
 use super::topic_ref::TopicRef;
 use super::{Broker, RequestContext, authorization};
+
+/// Version from which a response may have zstd batches (KIP-110).
+const ZSTD_FROM: i16 = 10;
 
 /// Version from which clients read from followers (KIP-392).
 const FOLLOWER_FETCH_FROM: i16 = 11;
@@ -49,19 +53,16 @@ const GAP_DELAY: Duration = Duration::from_millis(10);
 pub struct Fetched {
     pub response: FetchResponse,
     pub memory: Option<Reservation>,
+    /// The size of its batches as they were produced, which is what quotas count.
+    pub original_bytes: usize,
 }
 
 impl Fetched {
-    /// Bytes of the records in the response.
-    pub fn record_bytes(&self) -> usize {
-        let partitions = self.response.responses.iter().flat_map(|topic| &topic.partitions);
-        partitions.filter_map(|partition| partition.records.as_ref()).map(Records::len).sum()
-    }
-
     fn failed(error: ErrorCode) -> Self {
         Self {
             response: FetchResponse { error_code: error.code(), ..FetchResponse::default() },
             memory: None,
+            original_bytes: 0,
         }
     }
 
@@ -70,7 +71,7 @@ impl Fetched {
         let session_id = kind.session_id();
         let response =
             FetchResponse { session_id, throttle_time_ms: 1, ..FetchResponse::default() };
-        Self { response, memory: None }
+        Self { response, memory: None, original_bytes: 0 }
     }
 }
 
@@ -98,9 +99,10 @@ pub async fn handle(
     let limits = limits(broker, context, &request, bytes_max);
     let waits_at_gaps = !max_wait.is_zero() && limits.min_bytes > 0 && !limits.keeps_empty_batches;
     let (data, memory) = fetch.read(limits, deadline, waits_at_gaps).await;
+    let records = data.iter().filter_map(|data| data.records.as_ref());
+    let original_bytes = records.map(Records::original_len).sum();
     if let Some(account) = context.rated_account() {
-        let bytes = data.iter().filter_map(|data| data.records.as_ref()).map(Records::len).sum();
-        account.pass(Rate::BytesOut, bytes).await;
+        account.pass(Rate::BytesOut, original_bytes).await;
     }
     let is_nearby = is_nearby(broker, &request.rack_id);
     let mut response = respond(broker, context, fetch.kind, fetch.entries, data, is_nearby).await;
@@ -108,12 +110,13 @@ pub async fn handle(
         // Brokers know each other.
         response.node_endpoints.clear();
     }
-    let fetched = Fetched { response, memory };
-    count_zones(broker, &request.rack_id, fetched.record_bytes() as u64);
-    fetched
+    count_zones(broker, &request.rack_id, &response);
+    Fetched { response, memory, original_bytes }
 }
 
-fn count_zones(broker: &Broker, rack: &str, bytes: u64) {
+fn count_zones(broker: &Broker, rack: &str, response: &FetchResponse) {
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let bytes = partitions.flat_map(|data| &data.records).map(|it| it.len() as u64).sum();
     if rack.is_empty() {
         broker.metrics.zones.unknown_consumers.inc_by(bytes);
     } else if broker.metadata.topology().rack(broker.node_id).is_some_and(|own| own != rack) {
@@ -267,10 +270,19 @@ async fn resolve(
             }
             _ => None,
         };
-        entries.push(Entry { wanted, tp: tp.ok(), partition, nearby });
+        let has_zstd = partition.as_ref().is_ok_and(|it| has_zstd(context, request, it));
+        entries.push(Entry { wanted, tp: tp.ok(), partition, nearby, has_zstd });
         slice.step().await;
     }
     entries
+}
+
+/// A version of the request does not prove that the client was built with that codec. But the
+/// consumers of a topic that stores zstd batches need it anyway.
+fn has_zstd(context: &RequestContext, request: &FetchRequest, partition: &Partition) -> bool {
+    request.accepts_zstd
+        || (context.api_version >= ZSTD_FROM
+            && partition.topic().config().compression_type == CompressionType::Zstd)
 }
 
 /// An in-sync replica in the rack of the client that has the offset. `None` if the leader is there itself, or this broker
@@ -312,6 +324,14 @@ async fn respond(
     let mut slice = TimeSlice::begin();
     for (entry, mut data) in entries.into_iter().zip(data) {
         count(broker, entry.partition.as_ref().ok(), &data, is_nearby);
+        if let Some(tp) = entry.tp.filter(|_| entry.has_zstd)
+            && let Some(records) = &mut data.records
+        {
+            match packed_as_zstd(tp, std::mem::take(records)) {
+                Ok(converted) => *records = converted,
+                Err(error) => data.error_code = error.code(),
+            }
+        }
         if is_for_http && let Ok(partition) = &entry.partition {
             raise_end_to_epoch_start(partition, &mut data);
         }
@@ -365,12 +385,12 @@ fn count(
     if let (Some(partition), Some(records)) = (partition, &data.records)
         && !records.is_empty()
     {
-        let metrics = &partition.topic().metrics;
-        metrics.sent(records.len() as u64, count_records(records));
+        let bytes = records.original_len() as u64;
+        partition.topic().metrics.sent(bytes, count_records(records));
         if partition.leader_epoch().is_none() {
-            broker.metrics.follower_out_bytes.inc_by(records.len() as u64);
+            broker.metrics.follower_out_bytes.inc_by(bytes);
         } else if !is_nearby {
-            partition.traffic.sent(records.len() as u64);
+            partition.traffic.sent(bytes);
         }
     }
 }

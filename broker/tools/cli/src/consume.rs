@@ -45,7 +45,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 pub(super) async fn run(arguments: Consume) -> Result<()> {
     let arguments = arguments.expanded()?;
     let mut printer = Printer::new(&arguments)?;
-    let client = Arc::new(arguments.bootstrap.connect().await?);
+    let client = Arc::new(arguments.bootstrap.connect().await?.accepting_zstd());
     let bootstrap = arguments.bootstrap.suggested();
     let topic = &arguments.topic;
     let partitions = partitions_to_read(&client, topic, &arguments.bootstrap).await?;

@@ -36,7 +36,9 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(arguments: Replay) -> Result<()> {
     let mut selector = Selector::new(arguments.filter.build()?, arguments.decode);
-    let client = Arc::new(arguments.bootstrap.connect().await?);
+    let client = arguments.bootstrap.connect().await?;
+    // A topic gets the batches with the codec that they come in.
+    let client = Arc::new(if arguments.into.is_some() { client } else { client.accepting_zstd() });
     let topic = arguments.topic.as_str();
     let partitions = partitions_to_read(&client, topic, &arguments.bootstrap).await?;
     let schemas = SchemaSource {

@@ -11,12 +11,14 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use strandline_harness::batch::{TIMESTAMP, batch, content_hash, json_batch};
+use strandline_harness::broker::Broker;
 use strandline_harness::cluster::{Cluster, NODES};
 use strandline_harness::http::metric_sum;
 use strandline_harness::wait::wait_until;
 use strandline_harness::wire::{Body, Wire, api, batches};
 use strandline_protocol::ErrorCode;
-use strandline_protocol::record_batch::{BatchIter, RecordBatch, RecordBatchBuilder};
+use strandline_protocol::compression::Codec;
+use strandline_protocol::record_batch::{BatchHeader, BatchIter, RecordBatch, RecordBatchBuilder};
 
 use crate::shared::parts::run_parts;
 use crate::suite::{Class, Run, Suite, When};
@@ -37,6 +39,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 const PACKED: &str = "strandline_packed_batches_total";
 const UNPACKED: &str = "strandline_unpacked_batches_total";
+const BYTES_OUT: &str = "strandline_topic_out_bytes_total";
 
 /// Events in a batch of about 18 kB.
 const EVENTS: usize = 200;
@@ -69,6 +72,7 @@ fn cluster(run: &mut Run) -> Result<()> {
     run.check("all kinds of topics are packed", all_kinds(&site));
     run.check("configs turn it off and on", configs(&site));
     run.check("a producer cannot send a packed batch", forgery(&site));
+    run.check("readers with zstd get the packed frames", readers_with_zstd(&site));
     run.check("each batch of a request gets its own result", mixed_request(&site));
     run.check("every copy serves the originals within the limits", copies(&mut site));
     run.check("compaction is enabled later", compaction(&site));
@@ -177,6 +181,47 @@ fn forgery(site: &Site) -> Result<()> {
     let mut leader = Wire::connect(&site.cluster.address(NODES[0])?)?;
     let (error, _) = leader.produce("forgery", 0, forged.bytes())?;
     ensure!(error == ErrorCode::UnsupportedCompressionType.code(), "the answer is {error}");
+    Ok(())
+}
+
+fn readers_with_zstd(site: &Site) -> Result<()> {
+    site.create("zstd", &[])?;
+    site.wait_until_packs("zstd", true)?;
+    // More than the cache of originals holds.
+    let (mut wire, sent) = (site.wire()?, json_batch(8_000, 0));
+    let first = wire.produce_anywhere("zstd", 0, &sent)?;
+    (1..80).try_for_each(|_| wire.produce_anywhere("zstd", 0, &sent).map(drop))?;
+    let command = |words: &str| {
+        Broker::command_line()?
+            .args(words.split(' '))
+            .args(["-b", site.cluster.bootstrap()])
+            .output()
+    };
+    let (unpacked, out) = (site.count(UNPACKED)?, site.count(BYTES_OUT)?);
+    let printed = command(&format!("consume zstd --from-offset {first}"))?;
+    ensure!(printed.lines().count() == 80 * 8_000, "{} lines", printed.lines().count());
+    ensure!(site.count(UNPACKED)? == unpacked, "the broker has unpacked batches for `consume`");
+    let counted = site.count(BYTES_OUT)? - out;
+    ensure!(counted >= 80.0 * sent.len() as f64, "only {counted} bytes count as traffic");
+
+    site.read("zstd", 1 << 20)?;
+    ensure!(site.count(UNPACKED)? > unpacked, "the cache had all originals");
+
+    site.create("zstd-copy", &[])?;
+    command(&format!("replay zstd --from {first} --to {} --into zstd-copy", first + 8_000))?;
+    let copied = site.read("zstd-copy", 1 << 20)?;
+    let codec = BatchHeader::parse(&copied[0])?.attributes.codec()?;
+    ensure!(codec == Codec::None, "`replay --into` has changed the codec");
+
+    let mut leader = Wire::connect(&site.cluster.address(NODES[0])?)?;
+    let mut bytes_of_version_11 = || anyhow::Ok(leader.fetch_in_rack("zstd", 0, "")?.2);
+    ensure!(bytes_of_version_11()? > sent.len(), "any consumer gets zstd");
+    site.configure("zstd", &json!({ "compression.type": "zstd" }))?;
+    wait_until("the topic sends zstd", TIMEOUT, || {
+        Ok((1..sent.len() / 2).contains(&bytes_of_version_11()?))
+    })?;
+    let with_version_4 = wire.fetch("zstd", 0, first, 1)?.records;
+    ensure!(content_hash(&with_version_4) == content_hash(&sent), "an old consumer gets zstd");
     Ok(())
 }
 

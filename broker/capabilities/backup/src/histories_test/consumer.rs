@@ -55,6 +55,7 @@ pub(super) async fn consume(
             last_fetched_epoch: -1,
             committed_log_start: log.log_start_offset(),
             nearby: None,
+            keeps_packed: false,
         };
         let wanted = std::iter::once((Ok(&replica as &dyn Readable), position));
         let deadline = Instant::now() + Duration::from_secs(60);

@@ -22,6 +22,7 @@ pub struct FetchRequest {
     pub topics: Vec<FetchTopic>,
     pub forgotten_topics_data: Vec<ForgottenTopic>,
     pub rack_id: StrBytes,
+    pub accepts_zstd: bool,
 }
 
 impl Default for FetchRequest {
@@ -39,6 +40,7 @@ impl Default for FetchRequest {
             topics: Default::default(),
             forgotten_topics_data: Default::default(),
             rack_id: StrBytes::from_static(""),
+            accepts_zstd: Default::default(),
         }
     }
 }
@@ -62,6 +64,7 @@ impl FetchRequest {
                 match tag {
                     0 if v >= 12 => s.cluster_id = r.nullable_string(f)?,
                     1 if v >= 15 => s.replica_state = ReplicaState::read(r, v)?,
+                    10001 if v >= 12 => s.accepts_zstd = r.bool()?,
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -87,9 +90,10 @@ impl FetchRequest {
         if !(v >= 7) && !s.forgotten_topics_data.is_empty() { return Err(CodecError::NotInVersion { message: "FetchRequest", field: "forgotten_topics_data", version: v }); }
         if v >= 11 { w.string(f, &s.rack_id)?; }
         if f {
-            w.unsigned_varint(u32::from(v >= 12 && s.cluster_id.is_some()) + u32::from(v >= 15 && s.replica_state != ReplicaState::default()));
+            w.unsigned_varint(u32::from(v >= 12 && s.cluster_id.is_some()) + u32::from(v >= 15 && s.replica_state != ReplicaState::default()) + u32::from(v >= 12 && s.accepts_zstd));
             if v >= 12 && s.cluster_id.is_some() { w.tagged_field(0, |w| { w.nullable_string(f, s.cluster_id.as_deref())?; Ok(()) })?; }
             if v >= 15 && s.replica_state != ReplicaState::default() { w.tagged_field(1, |w| { s.replica_state.write(w, v)?; Ok(()) })?; }
+            if v >= 12 && s.accepts_zstd { w.tagged_field(10001, |w| { w.bool(s.accepts_zstd); Ok(()) })?; }
         }
         Ok(())
     }
@@ -111,6 +115,7 @@ impl FetchRequest {
         s.topics = (0..g.count()).map(|_| FetchTopic::sample(g, v)).collect();
         if v >= 7 { s.forgotten_topics_data = (0..g.count()).map(|_| ForgottenTopic::sample(g, v)).collect(); }
         if v >= 11 { s.rack_id = g.string(); }
+        if v >= 12 { s.accepts_zstd = g.bool(); }
         let _ = (g, v);
         s
     }

@@ -106,6 +106,21 @@ impl RecordBatch {
         seal(original, self.header().attributes.with_codec(Codec::None))
     }
 
+    /// A packed batch as an ordinary zstd batch with the same frame, and any other batch as it is.
+    ///
+    /// # Errors
+    /// [`BatchError::WrongCrc`] for a damaged packed batch.
+    pub fn packed_as_zstd(&self) -> Result<Self, BatchError> {
+        if !self.is_packed() {
+            return Ok(self.clone());
+        }
+        // As in `unpack_after`, the new CRC must not hide damage.
+        self.verify_crc()?;
+        let frame = self.bytes().get(PACKED_HEADER_LEN..).unwrap_or_default();
+        let batch = [&self.bytes()[..HEADER_LEN], frame].concat();
+        seal(batch, self.header().attributes.with_codec(Codec::Zstd))
+    }
+
     /// `front`, followed by the records of this packed batch.
     pub(super) fn unpack_after(&self, front: &[u8]) -> Result<Vec<u8>, BatchError> {
         // The original gets a new CRC, which would otherwise hide the damage from its consumer.
@@ -190,6 +205,12 @@ mod tests {
                 prop_assert_eq!(packed.first_since(500, 101, 0), original.first_since(500, 101, 0));
                 let decoded = packed.records(usize::MAX).unwrap();
                 prop_assert_eq!(decoded.bytes(), &original.bytes()[HEADER_LEN..]);
+                let zstd = packed.packed_as_zstd().unwrap();
+                zstd.verify_crc().unwrap();
+                let attributes = original.header().attributes.with_codec(Codec::Zstd);
+                prop_assert_eq!(zstd.header().attributes, attributes);
+                let records = zstd.records(usize::MAX).unwrap();
+                prop_assert_eq!(records.bytes(), decoded.bytes());
             }
         }
     }
@@ -217,8 +238,11 @@ mod tests {
         for at in ATTRIBUTES_AT..packed.bytes().len() {
             let mut bytes = packed.bytes().to_vec();
             bytes[at] ^= 0x04;
-            let served = RecordBatch::parse(&bytes.into()).and_then(|it| it.unpack());
-            assert!(served.and_then(|it| it.verify_crc()).is_err(), "byte {at}");
+            let bytes = bytes.into();
+            for serve in [RecordBatch::unpack, RecordBatch::packed_as_zstd] {
+                let served = RecordBatch::parse(&bytes).and_then(|it| serve(&it));
+                assert!(served.and_then(|it| it.verify_crc()).is_err(), "byte {at}");
+            }
         }
     }
 

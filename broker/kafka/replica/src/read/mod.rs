@@ -10,7 +10,7 @@
 //! | Only the first batch with records may exceed the byte limits of a response. | `round` |
 //! | A consumer gets an empty batch only alone, and only if no records were found after it. | `gap`, `search` |
 //! | Records have reserved memory until the response is written. | `round` |
-//! | A consumer gets the original of a packed batch, and limits and memory count its size. | `round`, `originals` |
+//! | A consumer gets the original of a packed batch, unless it has zstd. Limits and memory count the original's size. | `round`, `originals` |
 //! | A response names the aborted transactions among its batches, and no others that would hide one. | `aborted`, `markers` |
 //!
 //! The entry point is [`Round`].
@@ -37,7 +37,7 @@ use strandline_tiering::{Budget, Tier};
 pub use self::batches::count_records;
 pub use self::gap::has_only_gaps;
 pub use self::markers::MarkersAhead;
-pub use self::originals::Originals;
+pub use self::originals::{Originals, packed_as_zstd};
 pub use self::round::Round;
 use crate::{Isolation, Partition};
 
@@ -103,6 +103,8 @@ pub struct Position {
     pub committed_log_start: i64,
     /// A replica in the rack of the client, which is to read there if its offset is valid.
     pub nearby: Option<i32>,
+    /// Whether packed batches stay as they are stored. The caller passes them to [`packed_as_zstd`].
+    pub keeps_packed: bool,
 }
 
 impl Readable for Partition {

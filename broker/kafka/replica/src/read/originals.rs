@@ -12,6 +12,7 @@ use strandline_protocol::record_batch::{BatchError, RecordBatch, batch_headers};
 use strandline_protocol::{ErrorCode, TopicPartition};
 use strandline_resources::{Blocking, Charge, INLINE_BYTES_MAX, MemoryBudget};
 
+use super::batches::has_packed;
 use super::originals_cache::{Key, OriginalsCache, Slot};
 
 /// The cache has the size of the pool for responses, divided by this.
@@ -83,7 +84,8 @@ impl Originals {
         let pieces = reads.iter().flat_map(|(_, pieces)| pieces);
         let missing: Vec<_> = pieces.filter(|piece| piece.missing_bytes() > 0).cloned().collect();
         self.fill_slots(missing, threads).await;
-        reads.into_iter().map(|(tp, pieces)| join(tp, pieces, &self.unpacked)).collect()
+        let original = |piece: Piece| piece.into_original(&self.unpacked);
+        reads.into_iter().map(|(tp, pieces)| join(tp, pieces.into_iter().map(original))).collect()
     }
 
     /// Unpacks batches, those of a large response on several threads. The slot of a damaged one stays
@@ -155,10 +157,24 @@ impl Piece {
     }
 }
 
-fn join(tp: TopicPartition, pieces: Vec<Piece>, unpacked: &Counter) -> Result<Records, ErrorCode> {
+/// The records for a consumer that decompresses packed batches itself.
+///
+/// # Errors
+/// CORRUPT_MESSAGE if the first batch is damaged. They end before a later one that is.
+pub fn packed_as_zstd(tp: TopicPartition, records: Records) -> Result<Records, ErrorCode> {
+    if !has_packed(&records) {
+        return Ok(records);
+    }
+    join(tp, records.batches().map(|batch| Ok(batch?.packed_as_zstd()?.into_bytes())))
+}
+
+fn join(
+    tp: TopicPartition,
+    pieces: impl Iterator<Item = Result<Bytes, BatchError>>,
+) -> Result<Records, ErrorCode> {
     let mut records = Records::default();
     for piece in pieces {
-        match piece.into_original(unpacked) {
+        match piece {
             Ok(bytes) => records.push(bytes),
             Err(error) if records.is_empty() => {
                 tracing::error!(partition = %tp, %error, "cannot unpack a batch");

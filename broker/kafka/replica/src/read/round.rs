@@ -44,6 +44,7 @@ struct Read<'a> {
     source: Source,
     /// The client's limit for this partition.
     partition_bytes: usize,
+    keeps_packed: bool,
     gap: Gap,
 }
 
@@ -133,7 +134,9 @@ impl<'a> Round<'a> {
         let partition_bytes = usize::try_from(position.max_bytes).unwrap_or(0);
         let wanted = wanted(offset..end, partition_bytes.min(left), is_first);
         let (index, source, gap) = (self.data.len(), Source::Local, Gap::at(offset));
-        let mut read = Read { index, partition, wanted, source, partition_bytes, gap };
+        let keeps_packed = position.keeps_packed;
+        let mut read =
+            Read { index, partition, wanted, source, partition_bytes, keeps_packed, gap };
         let mut is_complete = true;
         if wanted.max_bytes == 0 && !is_first {
             self.is_due = true;
@@ -290,7 +293,7 @@ impl<'a> Round<'a> {
     /// The last step, because all others work on stored batches and may drop some.
     async fn unpack(&mut self) {
         let (mut places, mut packed) = (Vec::new(), Vec::new());
-        for read in &self.reads {
+        for read in self.reads.iter().filter(|read| !read.keeps_packed) {
             if let Some(records) = self.data[read.index].records.take_if(|it| has_packed(it)) {
                 places.push(read.index);
                 packed.push((read.partition.log().topic_partition(), records));

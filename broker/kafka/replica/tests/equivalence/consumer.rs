@@ -9,7 +9,7 @@ use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::fetch_response::PartitionData;
 use strandline_protocol::record_batch::{ControlRecord, HEADER_LEN};
 use strandline_replica::Isolation;
-use strandline_replica::read::{Limits, Position, Readable, Reader, Round};
+use strandline_replica::read::{Limits, Position, Readable, Reader, Round, packed_as_zstd};
 use tokio::time::Instant;
 
 use crate::reference::Record;
@@ -41,8 +41,13 @@ struct Cursor {
     delivered: Vec<Record>,
 }
 
+/// Whether the consumer of this partition takes packed batches as zstd batches.
+fn has_zstd(index: usize) -> bool {
+    index == 1
+}
+
 fn bytes(data: &PartitionData) -> usize {
-    data.records.as_ref().unwrap().len()
+    data.records.as_ref().unwrap().original_len()
 }
 
 fn is_gap(data: &PartitionData) -> bool {
@@ -132,6 +137,7 @@ impl World {
                 last_fetched_epoch: -1,
                 committed_log_start: self.references[index].log_start,
                 nearby: None,
+                keeps_packed: has_zstd(index),
             };
             (Ok(replica as &dyn Readable), position)
         });
@@ -202,7 +208,12 @@ impl World {
         }
         let mut coming = data.aborted_transactions.iter().flatten().peekable();
         let mut aborting = HashSet::new();
-        for batch in data.records.as_ref().unwrap().batches() {
+        let mut sent = data.records.clone().unwrap();
+        if has_zstd(cursor.index) {
+            self.reach("sent as zstd", sent.len() < sent.original_len());
+            sent = packed_as_zstd(tp(cursor.index), sent).unwrap();
+        }
+        for batch in sent.batches() {
             let batch = batch.unwrap();
             batch.verify_crc().unwrap();
             if batch.is_packed() {

@@ -26,7 +26,7 @@ use crate::world::World;
 const THOROUGH_SEEDS: u64 = 1_000;
 
 /// What the thorough run must have been through.
-const REACHED: [&str; 15] = [
+const REACHED: [&str; 16] = [
     "aborted records hidden",
     "batch above the limit",
     "gap at the end",
@@ -41,6 +41,7 @@ const REACHED: [&str; 15] = [
     "retention",
     "store compacted",
     "unpacked",
+    "sent as zstd",
     "unset timestamp stored",
 ];
 

@@ -19,6 +19,8 @@ pub(in crate::api) struct Entry {
     pub partition: Result<Arc<Partition>, ErrorCode>,
     /// A replica in the rack of the client, which is to read there.
     pub nearby: Option<i32>,
+    /// Whether the client is known to decompress zstd.
+    pub has_zstd: bool,
 }
 
 /// Reads what is in memory of every partition, in order. Does not block.
@@ -63,6 +65,7 @@ impl Entry {
             last_fetched_epoch: self.wanted.last_fetched_epoch,
             committed_log_start,
             nearby: self.nearby,
+            keeps_packed: self.has_zstd,
         }
     }
 }
