@@ -155,8 +155,12 @@ impl Connection {
         broker: Option<i32>,
         options: &ClientOptions,
     ) -> Result<Self, ClientError> {
+        let known = forwarder.api_versions(broker);
         let mut connection = Self::new(Writing::Forwarded(forwarder, broker), options, None);
-        connection.versions = Versions::new(&connection.api_versions().await?);
+        connection.versions = Versions::new(&match known {
+            Some(known) => known,
+            None => connection.api_versions().await?,
+        });
         Ok(connection)
     }
 

@@ -6,6 +6,7 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use strandline_protocol::codec::Request;
+use strandline_protocol::messages::ApiVersionsResponse;
 
 use crate::ClientError;
 use crate::connection::{decode, encode};
@@ -20,6 +21,11 @@ pub type ForwardedResponse = Pin<Box<dyn Future<Output = io::Result<Bytes>> + Se
 pub trait Forwarder: Debug + Send + Sync {
     /// Sends a request with its header to a broker, or to any. Requests may overtake each other.
     fn forward(&self, broker: Option<i32>, request: Bytes) -> ForwardedResponse;
+
+    /// The versions of a broker, if they are known without a request.
+    fn api_versions(&self, _broker: Option<i32>) -> Option<ApiVersionsResponse> {
+        None
+    }
 }
 
 /// Sends one request for a caller that knows the broker and its versions, and so needs no

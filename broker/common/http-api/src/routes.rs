@@ -19,6 +19,10 @@ routes! {
             needs [Create Topic(name)], audit [name], errors [Conflict];
         CheckTopic: Post "/v1/topics/{name}/check" => 204 (),
             needs [Create Topic(name)], audit [name], errors [Conflict];
+        CreateTopics: Post "/v1/batches/topics" => 200 BatchResult,
+            needs [Create AnyTopic], audit [];
+        CheckTopics: Post "/v1/batches/topics/check" => 200 BatchResult,
+            needs [Create AnyTopic], audit [];
         GetTopic: Get "/v1/topics/{name}" => 200 Topic,
             needs [Describe Topic(name)], audit [name], errors [NotFound];
         DeleteTopic: Delete "/v1/topics/{name}" => 204 (),
@@ -29,6 +33,8 @@ routes! {
             needs [Alter Topic(name)], audit [name, total], errors [NotFound, Conflict];
         ListTopicConfigs: Get "/v1/topics/{name}/configs" => 200 Page<Config>,
             needs [DescribeConfigs Topic(name)], audit [name], errors [NotFound];
+        ListSetConfigs: Get "/v1/topic-configs" => 200 Page<SetConfigs>,
+            needs [DescribeConfigs AnyTopic], audit [];
         AlterTopicConfigs: Patch "/v1/topics/{name}/configs" => 204 (),
             needs [AlterConfigs Topic(name)], audit [name], errors [NotFound, Conflict];
         PreviewDeletion: Post "/v1/topics/{name}/preview" => 200 DeletionPreview, needs [Describe Topic(name)], audit [name, change], errors [NotFound, Conflict];
@@ -131,6 +137,8 @@ routes! {
         CreateAcl: Post "/v1/acls" => 204 (),
             needs [Alter Namespace], audit [user, effect, operation, resource_type, name],
             errors [Conflict];
+        CreateAcls: Post "/v1/batches/acls" => 200 BatchResult,
+            needs [Alter Namespace], audit [];
         DeleteAcl: Delete "/v1/acls" => 204 (),
             needs [Alter Namespace], audit [user, effect, operation, resource_type, name],
             errors [NotFound, Conflict];

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use strandline_admin_api::types::AclOperation;
 use strandline_client::Client;
 use strandline_metadata::{PatternType, WILDCARD};
@@ -150,6 +150,11 @@ pub async fn list(client: &Client, user: Option<&str>) -> Result<Vec<Rule>> {
 
 /// Returns the broker's warnings about rules that probably match nothing.
 pub async fn create(client: &Client, rules: &[Rule]) -> Result<BTreeSet<String>> {
+    create_each(client, rules).await?.into_iter().filter_map(Result::transpose).collect()
+}
+
+/// The same with a result for each rule.
+pub async fn create_each(client: &Client, rules: &[Rule]) -> Result<Vec<Result<Option<String>>>> {
     let stored = rules.iter().map(|rule| (rule, rule.resource.stored()));
     let creations = stored.map(|(rule, resource)| AclCreation {
         resource_type: resource.kind,
@@ -162,11 +167,13 @@ pub async fn create(client: &Client, rules: &[Rule]) -> Result<BTreeSet<String>>
     });
     let request = CreateAclsRequest { creations: creations.collect() };
     let answer = client.request(&request).await?;
-    for result in &answer.results {
-        check(result.error_code, result.error_message.as_deref(), "cannot add the ACL")?;
-    }
-    let messages = answer.results.iter().filter_map(|result| result.error_message.as_deref());
-    Ok(messages.filter(|text| !text.is_empty()).map(str::to_owned).collect())
+    ensure!(answer.results.len() == rules.len(), "the broker has no result for some ACLs");
+    let results = answer.results.iter().map(|result| {
+        let message = result.error_message.as_deref();
+        check(result.error_code, message, "cannot add the ACL")?;
+        Ok(message.filter(|text| !text.is_empty()).map(str::to_owned))
+    });
+    Ok(results.collect())
 }
 
 pub async fn delete(client: &Client, rules: &[Rule]) -> Result<()> {

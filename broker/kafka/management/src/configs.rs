@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
-use strandline_client::Client;
+use strandline_client::{Client, Connection};
 use strandline_protocol::ErrorCode;
 use strandline_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -63,25 +63,42 @@ pub async fn describe(
     client: &Client,
     owner: Owner<'_>,
 ) -> Result<Vec<DescribeConfigsResourceResult>> {
-    let (resource_type, name) = owner.resource();
-    let resource = DescribeConfigsResource {
-        resource_type,
-        resource_name: name.into(),
-        configuration_keys: None,
-    };
-    let request = DescribeConfigsRequest {
-        resources: vec![resource],
-        include_synonyms: true,
-        ..Default::default()
-    };
     let connection = match owner {
         Owner::Broker(Some(id)) => client.broker(id).await?,
         _ => client.any().await?,
     };
-    let result = connection.request(&request).await?.results.pop();
-    let result = result.context("the broker did not describe the configs")?;
-    check(result.error_code, result.error_message.as_deref(), "describe configs")?;
-    Ok(result.configs)
+    describe_each(&connection, &[owner]).await?.remove(0)
+}
+
+/// The same for each of many owners, with one request.
+pub(crate) async fn describe_each(
+    connection: &Connection,
+    owners: &[Owner<'_>],
+) -> Result<Vec<Result<Vec<DescribeConfigsResourceResult>>>> {
+    let resources = owners.iter().map(|owner| {
+        let (resource_type, name) = owner.resource();
+        DescribeConfigsResource {
+            resource_type,
+            resource_name: name.into(),
+            configuration_keys: None,
+        }
+    });
+    let request = DescribeConfigsRequest {
+        resources: resources.collect(),
+        include_synonyms: true,
+        ..Default::default()
+    };
+    let results = connection.request(&request).await?.results;
+    let result = |asked: &DescribeConfigsResource| {
+        // Apache Kafka puts the refused ones last.
+        let result = results.iter().find(|it| {
+            (it.resource_type, &it.resource_name) == (asked.resource_type, &asked.resource_name)
+        });
+        let result = result.context("the broker did not describe the configs")?;
+        check(result.error_code, result.error_message.as_deref(), "describe configs")?;
+        Ok(result.configs.clone())
+    };
+    Ok(request.resources.iter().map(result).collect())
 }
 
 /// Sets configs to values that may have units, and resets those without a value.

@@ -10,9 +10,13 @@ use strandline_protocol::messages::ListOffsetsRequest;
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 
 use crate::offsets::Offsets;
+use crate::topics::{EARLIEST_LOCAL, LATEST_TIERED};
 
 /// `ListOffsets`: this minus an offset asks Strandline for the first record from that offset on.
 pub const AT_OFFSET: i64 = -(1 << 62);
+
+/// `ListOffsets`: asks Strandline for the first offset that is on the disks of all replicas.
+pub const EARLIEST_ON_ALL_DISKS: i64 = -1_001;
 
 /// How long a leader may take to respond.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -20,6 +24,9 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Asked {
     Start,
+    LocalStart,
+    AllDisksStart,
+    LastTiered,
     End,
     LastStable,
     /// The timestamp of the first record from this offset on. Apache Kafka does not tell.
@@ -31,6 +38,15 @@ pub async fn lookup<'a>(
     client: &Client,
     asked: impl IntoIterator<Item = (&'a str, i32, Asked)>,
 ) -> Result<Offsets> {
+    let found = ask_leaders(client, asked).await?;
+    Ok(found.into_iter().filter_map(|(partition, value)| Some((partition, value?))).collect())
+}
+
+/// The same, with `None` where a leader responds that there is no such offset.
+pub(crate) async fn ask_leaders<'a>(
+    client: &Client,
+    asked: impl IntoIterator<Item = (&'a str, i32, Asked)>,
+) -> Result<BTreeMap<(String, i32), Option<i64>>> {
     let asked: BTreeMap<_, _> = asked.into_iter().map(|(a, b, asked)| ((a, b), asked)).collect();
     let topics: BTreeSet<&str> = asked.keys().map(|(topic, _)| *topic).collect();
     let mut requests = HashMap::<(i32, i8), Vec<ListOffsetsTopic>>::new();
@@ -41,6 +57,9 @@ pub async fn lookup<'a>(
             let (timestamp, isolation) = match asked.get(&(&*name, partition_index)) {
                 None => continue,
                 Some(Asked::Start) => (EARLIEST, Isolation::ReadUncommitted),
+                Some(Asked::LocalStart) => (EARLIEST_LOCAL, Isolation::ReadUncommitted),
+                Some(Asked::AllDisksStart) => (EARLIEST_ON_ALL_DISKS, Isolation::ReadUncommitted),
+                Some(Asked::LastTiered) => (LATEST_TIERED, Isolation::ReadUncommitted),
                 Some(Asked::End) => (LATEST, Isolation::ReadUncommitted),
                 Some(Asked::LastStable) => (LATEST, Isolation::ReadCommitted),
                 Some(Asked::TimeAt(offset)) => {
@@ -70,14 +89,17 @@ pub async fn lookup<'a>(
         };
         tokio::time::timeout(LEADER_TIMEOUT, asking).await.ok()?.ok()
     };
-    let mut found = Offsets::new();
+    let mut found = BTreeMap::new();
     let answers = join_all(requests.into_iter().map(ask)).await;
     for topic in answers.into_iter().flatten().flat_map(|answer| answer.topics) {
-        for of in topic.partitions.iter().filter(|of| of.error_code == 0 && of.offset >= 0) {
+        for of in topic.partitions.iter().filter(|of| of.error_code == 0) {
             let is_time =
                 matches!(asked.get(&(&*topic.name, of.partition_index)), Some(Asked::TimeAt(_)));
             let value = if is_time { of.timestamp } else { of.offset };
-            found.insert((topic.name.to_string(), of.partition_index), value);
+            found.insert(
+                (topic.name.to_string(), of.partition_index),
+                (of.offset >= 0).then_some(value),
+            );
         }
     }
     Ok(found)

@@ -1,6 +1,6 @@
-//! The offsets and sizes of a topic's partitions, as far as their leaders tell at once.
+//! The offsets and sizes of partitions, as far as their leaders tell at once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -24,39 +24,56 @@ pub struct Extent {
     pub tiered_bytes: Option<i64>,
 }
 
-pub async fn extents(client: &Client, topic: &MetadataResponseTopic) -> BTreeMap<i32, Extent> {
-    let name = topic.name.clone().unwrap_or_default();
+/// By topic and partition.
+pub async fn extents(
+    client: &Client,
+    topics: &[&MetadataResponseTopic],
+) -> BTreeMap<(String, i32), Extent> {
+    let partitions = || {
+        topics.iter().flat_map(|topic| {
+            let name = topic.name.as_deref().unwrap_or_default();
+            topic.partitions.iter().map(move |partition| (name, partition))
+        })
+    };
     let offsets = async |asked| {
-        let all = topic.partitions.iter().map(|it| (&*name, it.partition_index, asked));
+        let all = partitions().map(|(name, it)| (name, it.partition_index, asked));
         lookup(client, all).await.unwrap_or_default()
     };
-    let sizes = async |leader: i32| {
-        let led = topic.partitions.iter().filter(|it| it.leader_id == leader);
-        let partitions = led.map(|it| it.partition_index).collect();
-        let topics = Some(vec![DescribableLogDirTopic { topic: name.clone(), partitions }]);
+    let mut led = BTreeMap::<i32, BTreeMap<&str, Vec<i32>>>::new();
+    for (name, partition) in partitions().filter(|(_, it)| it.leader_id >= 0) {
+        let topics = led.entry(partition.leader_id).or_default();
+        topics.entry(name).or_default().push(partition.partition_index);
+    }
+    let sizes = async |(leader, topics): (i32, BTreeMap<&str, Vec<i32>>)| {
+        let topic = |(name, partitions): (&str, _)| DescribableLogDirTopic {
+            topic: name.into(),
+            partitions,
+        };
+        let topics = Some(topics.into_iter().map(topic).collect());
         let request = DescribeLogDirsRequest { topics, include_tiered: true };
         let asking = async { client.broker(leader).await?.request(&request).await };
         tokio::time::timeout(LEADER_TIMEOUT, asking).await.ok()?.ok()
     };
-    let leaders: BTreeSet<i32> =
-        topic.partitions.iter().map(|it| it.leader_id).filter(|id| *id >= 0).collect();
     let (starts, ends, answers) = tokio::join!(
         offsets(Asked::Start),
         offsets(Asked::End),
-        join_all(leaders.into_iter().map(&sizes))
+        join_all(led.into_iter().map(&sizes))
     );
-    let mut extents = BTreeMap::<i32, Extent>::new();
-    for ((_, partition), start) in starts {
+    let mut extents = BTreeMap::<_, Extent>::new();
+    for (partition, start) in starts {
         extents.entry(partition).or_default().start = Some(start);
     }
-    for ((_, partition), end) in ends {
+    for (partition, end) in ends {
         extents.entry(partition).or_default().end = Some(end);
     }
     let directories = answers.into_iter().flatten().flat_map(|answer| answer.results);
-    for found in directories.flat_map(|it| it.topics).flat_map(|it| it.partitions) {
-        let extent = extents.entry(found.partition_index).or_default();
-        extent.local_bytes = Some(found.partition_size);
-        extent.tiered_bytes = Some(found.tiered_size).filter(|bytes| *bytes >= 0);
+    for topic in directories.flat_map(|it| it.topics) {
+        for found in topic.partitions {
+            let extent =
+                extents.entry((topic.name.to_string(), found.partition_index)).or_default();
+            extent.local_bytes = Some(found.partition_size);
+            extent.tiered_bytes = Some(found.tiered_size).filter(|bytes| *bytes >= 0);
+        }
     }
     extents
 }

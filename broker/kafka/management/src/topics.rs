@@ -1,5 +1,7 @@
 //! Creates, describes, changes and deletes topics.
 
+use std::collections::{BTreeMap, HashMap};
+
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use strandline_admin_api::types::PartitionOffsets;
@@ -21,6 +23,7 @@ use strandline_settings::topic_settings::DELETION_PROTECTION;
 
 use crate::answer::{TIMEOUT_MS, assignment, check};
 use crate::configs::{self, Owner, plain_value};
+use crate::ends::{Asked, ask_leaders};
 
 /// Config source of a value that is set on the topic.
 pub const SET_ON_TOPIC: i8 = 1;
@@ -29,7 +32,10 @@ pub const SET_ON_TOPIC: i8 = 1;
 pub(crate) const EARLIEST_LOCAL: i64 = -4;
 
 /// `ListOffsets`: last offset in the object store (KIP-1005).
-const LATEST_TIERED: i64 = -5;
+pub(crate) const LATEST_TIERED: i64 = -5;
+
+/// The topics of one DescribeConfigs. The response has some kilobytes for each.
+const DESCRIBED_AT_ONCE: usize = 200;
 
 /// Partitions that are emptied at once.
 const CONCURRENCY: usize = 16;
@@ -61,6 +67,17 @@ pub async fn create_or_check(
     set: &[String],
     validate_only: bool,
 ) -> Result<i32> {
+    let topic = creatable(name, partitions, replication_factor, set)?;
+    create_each(client, vec![topic], validate_only).await?.remove(0)
+}
+
+/// A new topic with configs as `NAME=VALUE`.
+pub fn creatable(
+    name: &str,
+    partitions: Option<i32>,
+    replication_factor: Option<i16>,
+    set: &[String],
+) -> Result<CreatableTopic> {
     let configs = set
         .iter()
         .map(|text| {
@@ -68,49 +85,116 @@ pub async fn create_or_check(
             Ok(CreatableTopicConfig { name: name.into(), value: Some(value.into()) })
         })
         .collect::<Result<_>>()?;
-    let request = CreateTopicsRequest {
-        topics: vec![CreatableTopic {
-            name: name.into(),
-            num_partitions: partitions.unwrap_or(-1),
-            replication_factor: replication_factor.unwrap_or(-1),
-            configs,
-            ..Default::default()
-        }],
-        timeout_ms: TIMEOUT_MS,
-        validate_only,
-    };
+    Ok(CreatableTopic {
+        name: name.into(),
+        num_partitions: partitions.unwrap_or(-1),
+        replication_factor: replication_factor.unwrap_or(-1),
+        configs,
+        ..Default::default()
+    })
+}
+
+/// Creates or checks topics with one request, and returns for each what [`create`] does.
+pub async fn create_each(
+    client: &Client,
+    topics: Vec<CreatableTopic>,
+    validate_only: bool,
+) -> Result<Vec<Result<i32>>> {
+    let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only };
     let answer = client.request(&request).await?;
-    let topic =
-        answer.topics.first().context("the broker's response has no result for the topic")?;
-    check(topic.error_code, topic.error_message.as_deref(), &format!("create topic `{name}`"))?;
-    Ok(topic.num_partitions)
+    let results: HashMap<&str, _> = answer.topics.iter().map(|it| (&*it.name, it)).collect();
+    let result = |CreatableTopic { name, .. }: &CreatableTopic| {
+        let topic =
+            results.get(&**name).context("the broker's response has no result for the topic")?;
+        check(topic.error_code, topic.error_message.as_deref(), &format!("create topic `{name}`"))?;
+        Ok(topic.num_partitions)
+    };
+    Ok(request.topics.iter().map(result).collect())
 }
 
 /// A topic with its partitions in order.
 pub async fn describe(client: &Client, name: &str) -> Result<MetadataResponseTopic> {
-    let topic = client.metadata(Some(&[name])).await?.topics.pop();
-    let mut topic = topic.context("the broker did not describe the topic")?;
-    check(topic.error_code, None, &format!("topic `{name}`"))?;
-    topic.partitions.sort_by_key(|partition| partition.partition_index);
-    Ok(topic)
+    describe_each(client, &[name]).await?.remove(0)
+}
+
+/// The same for each of many topics, with one request.
+pub async fn describe_each(
+    client: &Client,
+    names: &[&str],
+) -> Result<Vec<Result<MetadataResponseTopic>>> {
+    let topics = client.metadata(Some(names)).await?.topics;
+    let topics: HashMap<_, _> = topics.iter().map(|it| (it.name.as_deref(), it)).collect();
+    let result = |name: &&str| {
+        let topic = topics.get(&Some(*name)).context("the broker did not describe the topic")?;
+        check(topic.error_code, None, &format!("topic `{name}`"))?;
+        let mut topic = MetadataResponseTopic::clone(topic);
+        topic.partitions.sort_by_key(|partition| partition.partition_index);
+        Ok(topic)
+    };
+    Ok(names.iter().map(result).collect())
 }
 
 /// Where the records of a partition are, as far as its leader knows by itself.
 pub async fn offsets(client: &Client, topic: &str, partition: i32) -> Result<PartitionOffsets> {
     let at = |timestamp| client.offset_at(topic, partition, timestamp);
-    let start = at(EARLIEST).await?.unwrap_or_default();
-    Ok(PartitionOffsets {
+    let (start, local_start) = (at(EARLIEST).await?, at(EARLIEST_LOCAL).await?);
+    Ok(partition_offsets([start, local_start, at(LATEST_TIERED).await?, at(LATEST).await?]))
+}
+
+/// The same for many partitions, with four requests to each leader and no retries. Partitions whose
+/// leader does not respond to all of them are left out.
+pub async fn known_offsets(
+    client: &Client,
+    partitions: &[(&str, i32)],
+) -> Result<BTreeMap<(String, i32), PartitionOffsets>> {
+    let (mut left, mut answers) = (partitions.to_vec(), Vec::new());
+    // In this order, so that no offset is above the end.
+    for asked in [Asked::Start, Asked::LocalStart, Asked::LastTiered, Asked::End] {
+        let all: Vec<_> =
+            left.iter().map(|&(topic, partition)| (topic, partition, asked)).collect();
+        let found = ask_leaders(client, all).await?;
+        left.retain(|&(topic, partition)| found.contains_key(&(topic.to_owned(), partition)));
+        answers.push(found);
+    }
+    let complete = left.into_iter().map(|(topic, partition)| {
+        let key = (topic.to_owned(), partition);
+        let offsets = partition_offsets(std::array::from_fn(|at| answers[at][&key]));
+        (key, offsets)
+    });
+    Ok(complete.collect())
+}
+
+fn partition_offsets([start, local_start, last_tiered, end]: [Option<i64>; 4]) -> PartitionOffsets {
+    let start = start.unwrap_or_default();
+    PartitionOffsets {
         start,
-        local_start: at(EARLIEST_LOCAL).await?.unwrap_or(start),
+        local_start: local_start.unwrap_or(start),
         all_disks_start: None,
-        tiered_end: at(LATEST_TIERED).await?.map(|last| last + 1),
-        end: at(LATEST).await?.unwrap_or_default(),
-    })
+        tiered_end: last_tiered.map(|last| last + 1),
+        end: end.unwrap_or_default(),
+    }
 }
 
 /// All configs of a topic, each with the values that it overrides.
 pub async fn configs(client: &Client, topic: &str) -> Result<Vec<DescribeConfigsResourceResult>> {
     configs::describe(client, Owner::Topic(topic)).await
+}
+
+/// The configs that are set on each of many topics.
+pub async fn set_configs(
+    client: &Client,
+    names: &[&str],
+) -> Result<Vec<Result<Vec<DescribeConfigsResourceResult>>>> {
+    let mut all = Vec::new();
+    for names in names.chunks(DESCRIBED_AT_ONCE) {
+        let owners: Vec<_> = names.iter().map(|name| Owner::Topic(name)).collect();
+        for configs in configs::describe_each(&*client.any().await?, &owners).await? {
+            let is_set =
+                |config: &DescribeConfigsResourceResult| config.config_source == SET_ON_TOPIC;
+            all.push(configs.map(|configs| configs.into_iter().filter(is_set).collect()));
+        }
+    }
+    Ok(all)
 }
 
 /// Raises the number of partitions to `count`, or only checks that.

@@ -56,11 +56,6 @@ pub async fn handle(
     if !is_meant(&request, &topology.cluster_id.to_string(), broker.node_id) {
         return failed(ErrorCode::RebootstrapRequired);
     }
-    let key = |api: ApiKey| ApiVersion {
-        api_key: api.code(),
-        min_version: *super::advertised(api).start(),
-        max_version: *super::advertised(api).end(),
-    };
     let supported = FEATURES.iter().map(|(name, min, max)| SupportedFeatureKey {
         name: StrBytes::from_static(name),
         min_version: *min,
@@ -69,7 +64,7 @@ pub async fn handle(
     ApiVersionsResponse {
         api_keys: super::served()
             .filter(|api| is_offered(*api, context, &topology))
-            .map(key)
+            .map(versions)
             .collect(),
         // KAFKA-17011: clients below version 4 cannot read a feature whose minimum is 0.
         supported_features: supported.filter(|f| version > 3 || f.min_version > 0).collect(),
@@ -77,6 +72,11 @@ pub async fn handle(
         finalized_features: finalized_levels(&topology).map(finalized).collect(),
         ..ApiVersionsResponse::default()
     }
+}
+
+pub(super) fn versions(api: ApiKey) -> ApiVersion {
+    let (min_version, max_version) = super::advertised(api).into_inner();
+    ApiVersion { api_key: api.code(), min_version, max_version }
 }
 
 /// librdkafka logs a line on standard error as soon as it uses the APIs for client metrics, which

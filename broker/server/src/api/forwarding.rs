@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use strandline_client::{Client, ClientError, ClientOptions, ForwardedResponse, Forwarder};
 use strandline_coordinator::share::DeadLetterWriter;
-use strandline_protocol::messages::EnvelopeRequest;
+use strandline_protocol::messages::{ApiVersionsResponse, EnvelopeRequest};
 use strandline_resources::MEMORY_TIMEOUT;
 use strandline_security::{Principal, Tenant, refusal_of_tenant};
 use strandline_supervisor::{Phase, Supervisor};
@@ -170,6 +170,14 @@ impl Forwarder for Sender {
             // The client has a timeout of its own.
             let answer = FORWARDED.call(forwarding.link.as_ref(), other, &envelope, Duration::MAX);
             answer.await.map_err(io::Error::other)
+        })
+    }
+
+    /// Another broker may run another release.
+    fn api_versions(&self, broker: Option<i32>) -> Option<ApiVersionsResponse> {
+        broker.is_none_or(|id| id == self.forwarding.broker.node_id).then(|| ApiVersionsResponse {
+            api_keys: super::served().map(super::api_versions::versions).collect(),
+            ..ApiVersionsResponse::default()
         })
     }
 }

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
-use strandline_admin::ends::AT_OFFSET;
+use strandline_admin::ends::{AT_OFFSET, EARLIEST_ON_ALL_DISKS};
 use strandline_protocol::Uuid;
 use strandline_protocol::compression::Codec;
 use strandline_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -44,9 +44,6 @@ use super::{Broker, RequestContext};
 
 /// The value for "none" in offsets, timestamps and epochs.
 const NONE: i64 = -1;
-
-/// Our own special timestamp, which Kafka does not have.
-pub const EARLIEST_ON_ALL_DISKS: i64 = -1_001;
 
 /// Partitions of a request that are searched at once. Each may wait for the object store.
 const CONCURRENT_PARTITIONS: usize = 64;

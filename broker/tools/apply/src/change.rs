@@ -127,6 +127,14 @@ impl Change {
         self.requests.push(Request::Registry(request));
     }
 
+    /// Its request, if it has no other and that is an `E`.
+    pub(crate) fn only_request<E: Endpoint>(&self) -> Option<&Value> {
+        match &self.requests[..] {
+            [Request::Admin(route, request)] if route.name == E::ROUTE.name => Some(request),
+            _ => None,
+        }
+    }
+
     /// Describes a value that changes.
     pub(crate) fn note(&mut self, field: &str, old: Option<impl Display>, new: impl Display) {
         self.details.push(match old {

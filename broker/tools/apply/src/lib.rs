@@ -10,6 +10,7 @@
 #![allow(missing_docs, reason = "the library of one binary, not of others")]
 
 mod acls;
+mod batches;
 mod caller;
 mod certificates;
 mod change;
@@ -88,12 +89,20 @@ async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> 
 
 /// Makes the changes of a [`plan()`], and checks that the cluster matches the file afterwards.
 pub async fn execute(target: Target<'_>, file: &Declaration, changes: &[Change]) -> Result<()> {
-    for (done, change) in changes.iter().enumerate() {
-        change.make(target.admin).await.with_context(|| {
+    let mut done = 0;
+    for batch in batches::divide(changes) {
+        let failure = |change: &Change, done: usize| {
             let (place, all) = (file.place(change.line), changes.len());
             let Change { action, kind, name, .. } = change;
             format!("{place}: cannot {action} {kind} {name} ({done} of {all} changes were made)")
-        })?;
+        };
+        let made = batches::make(target.admin, batch).await;
+        let made = made.with_context(|| failure(&batch[0], done))?;
+        done += made.iter().filter(|is_made| **is_made).count();
+        for (change, _) in batch.iter().zip(made).filter(|(_, is_made)| !is_made) {
+            change.make(target.admin).await.with_context(|| failure(change, done))?;
+            done += 1;
+        }
     }
     let started = Instant::now();
     loop {

@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use strandline_admin::configs::plain_value;
 use strandline_admin::previews::warning_of_creation;
 use strandline_admin_api::types::{
-    self, AddPartitions, AlterTopicConfigs, CheckTopic, CreateTopic, DeleteTopic, DeletingChange,
-    LinkedState, ListLinkedTopics, ListTopicConfigs, ListTopics, PreviewDeletion,
+    self, AddPartitions, AlterTopicConfigs, CheckTopic, Config, CreateTopic, DeleteTopic,
+    DeletingChange, LinkedState, ListLinkedTopics, ListSetConfigs, ListTopicConfigs, ListTopics,
+    PreviewDeletion,
 };
 use strandline_metadata::protection::{PINNED, is_protected};
 use strandline_security::check_topic_name;
@@ -50,6 +51,10 @@ pub(crate) struct Topic {
 pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Vec<Change>> {
     let Some(declared) = &file.sections.topics else { return Ok(Vec::new()) };
     let (existing, links) = (list(target).await?, Selections::new(file));
+    let is_configured =
+        |it: &Entry<Topic>| it.value.configs.is_some() && existing.contains_key(&it.name);
+    let configs =
+        AllConfigs::list(target, declared.iter().filter(|it| is_configured(it)).count()).await;
     let compared = stream::iter(declared.iter()).map(async |entry| {
         check_topic_name(&entry.name).map_err(|error| file.error(entry.line, error))?;
         let wanted = wanted_configs(file, &entry.value)?;
@@ -58,7 +63,7 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
         };
         let mut change = resize(entry, topic).map_err(|text| file.error(entry.line, text))?;
         if entry.value.configs.is_some() {
-            let set = set_configs(target, &entry.name).await?;
+            let set = configs.of(target, &entry.name).await?;
             configure(&mut change, wanted, set, target.prune);
         }
         Ok(change.at(Stage::TopicChanges).if_needed())
@@ -76,9 +81,10 @@ pub(crate) async fn compare(target: Target<'_>, file: &Declaration) -> Result<Ve
 
 pub(crate) async fn export(target: Target<'_>) -> Result<Value> {
     let (topics, linked) = (list(target).await?, linked(target).await?);
+    let configs = AllConfigs::list(target, topics.len()).await;
     let own = topics.into_values().filter(|topic| !linked.contains(&topic.name));
     let exported = stream::iter(own).map(async |topic| {
-        let configs = set_configs(target, &topic.name).await?.values;
+        let configs = configs.of(target, &topic.name).await?.values;
         let types::Topic { name, partitions, replication_factor, .. } = topic;
         let content =
             json!({ "partitions": partitions, "replication_factor": replication_factor, "configs": configs });
@@ -229,18 +235,39 @@ async fn list(target: Target<'_>) -> Result<BTreeMap<String, types::Topic>> {
     Ok(own.map(|topic| (topic.name.clone(), topic)).collect())
 }
 
-async fn set_configs(target: Target<'_>, topic: &str) -> Result<SetConfigs> {
-    let request = ListTopicConfigs { name: topic.to_owned(), ..Default::default() };
-    let configs = target.admin.all(request).await;
-    let configs = configs.with_context(|| format!("cannot read the configs of topic {topic}"))?;
-    let mut set = SetConfigs::default();
-    for config in configs.into_iter().filter(|config| config.is_set) {
-        let plain =
-            |value: &str| (config.name.clone(), plain_value(topic_setting(&config.name), value));
-        set.values.extend([plain(config.value.as_deref().unwrap_or_default())]);
-        set.of_policy.extend(config.policy_default.as_deref().map(plain));
+/// The configs that are set on the topics, as far as one list has them.
+struct AllConfigs(BTreeMap<String, Vec<Config>>);
+
+impl AllConfigs {
+    /// The list has all topics of the cluster, so it is not worth it if only a few are `needed`.
+    async fn list(target: Target<'_>, needed: usize) -> Self {
+        if needed <= CONCURRENT_READS {
+            return Self(BTreeMap::new());
+        }
+        let listed = target.admin.all(ListSetConfigs::default()).await.unwrap_or_default();
+        Self(listed.into_iter().map(|it| (it.topic, it.configs)).collect())
     }
-    Ok(set)
+
+    /// A topic that is not in the list gets a request of its own, whose error says why.
+    async fn of(&self, target: Target<'_>, topic: &str) -> Result<SetConfigs> {
+        let configs = match self.0.get(topic) {
+            Some(configs) => configs.clone(),
+            None => {
+                let request = ListTopicConfigs { name: topic.to_owned(), ..Default::default() };
+                let configs = target.admin.all(request).await;
+                configs.with_context(|| format!("cannot read the configs of topic {topic}"))?
+            }
+        };
+        let mut set = SetConfigs::default();
+        for config in configs.into_iter().filter(|config| config.is_set) {
+            let plain = |value: &str| {
+                (config.name.clone(), plain_value(topic_setting(&config.name), value))
+            };
+            set.values.extend([plain(config.value.as_deref().unwrap_or_default())]);
+            set.of_policy.extend(config.policy_default.as_deref().map(plain));
+        }
+        Ok(set)
+    }
 }
 
 /// The topics that belong to a link.

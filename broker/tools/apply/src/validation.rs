@@ -7,7 +7,9 @@ use strandline_admin_api::types::GetTenant;
 use strandline_metadata::{Limit, Plan};
 
 use crate::order::Stage;
-use crate::{Action, CONCURRENT_READS, Change, Declaration, Target, acls, plans, topics, users};
+use crate::{
+    Action, CONCURRENT_READS, Change, Declaration, Target, acls, batches, plans, topics, users,
+};
 
 const COUNTED: [(&str, Limit); 3] =
     [(acls::KIND, Limit::Acls), (users::KIND, Limit::Users), (topics::KIND, Limit::Topics)];
@@ -21,7 +23,12 @@ pub(crate) async fn validate(
     // The broker would judge by rules that are about to change.
     let changes_rules = changes.iter().any(|it| it.kind == plans::KIND && it.name == Plan::CLUSTER);
     let changes_rights = changes.iter().any(|it| it.kind == acls::KIND);
-    let checks = stream::iter(changes).map(async |change| {
+    let mut checked = Vec::new();
+    for batch in batches::divide(changes) {
+        checked.extend(batches::check(target.admin, batch).await);
+    }
+    let unchecked = changes.iter_mut().zip(checked).filter(|(_, is_checked)| !is_checked);
+    let checks = stream::iter(unchecked).map(async |(change, _)| {
         match change.check(target.admin, target.is_dry_run).await {
             Err(problem) if problem.code == Code::Forbidden && changes_rights => Ok(()),
             Err(_) if changes_rules && !change.is_deletion() => Ok(()),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
-use strandline_broker::api::list_offsets::EARLIEST_ON_ALL_DISKS;
+use strandline_admin::ends::EARLIEST_ON_ALL_DISKS;
 use strandline_client::{Client, EARLIEST};
 use strandline_settings::topic_settings::TIER_LOCAL_COPY;
 

@@ -4,7 +4,7 @@
 use anyhow::{Context as _, Result, bail};
 use serde_json::json;
 use strandline_admin::pages::RestorePoints;
-use strandline_admin::topics::offsets;
+use strandline_admin::topics::{describe_each, known_offsets, offsets};
 use strandline_admin_api::types::{
     AdoptStore, CancelTierMove, CreateRestorePoint, CreatedRestorePoint, ListObjects, MoveTier,
     OffloadTopic, Operation, Verification, VerifyTier,
@@ -266,22 +266,28 @@ async fn ls(client: &Client, format: DataFormat, topic: Option<String>) -> Resul
         }
     };
     topics.sort();
-    let mut rows = Vec::new();
-    // Partitions come by number.
-    for topic in topics {
-        for partition in client.partitions(&topic).await? {
-            let offsets = offsets(client, &topic, partition).await?;
-            let remote = offsets.tiered_end.map_or(0, |tiered| (tiered - offsets.start).max(0));
-            rows.push(vec![
-                json!(topic),
-                json!(partition),
-                json!(offsets.start),
-                json!(offsets.tiered_end),
-                json!(offsets.local_start),
-                json!(offsets.end),
-                json!(remote),
-            ]);
-        }
+    let names: Vec<_> = topics.iter().map(String::as_str).collect();
+    let mut partitions = Vec::new();
+    for (name, topic) in names.iter().zip(describe_each(client, &names).await?) {
+        partitions.extend(topic?.partitions.iter().map(|it| (*name, it.partition_index)));
+    }
+    let (mut known, mut rows) = (known_offsets(client, &partitions).await?, Vec::new());
+    for (topic, partition) in partitions {
+        let offsets = match known.remove(&(topic.to_owned(), partition)) {
+            Some(offsets) => offsets,
+            // This waits for a new leader, and says why there is no response.
+            None => offsets(client, topic, partition).await?,
+        };
+        let remote = offsets.tiered_end.map_or(0, |tiered| (tiered - offsets.start).max(0));
+        rows.push(vec![
+            json!(topic),
+            json!(partition),
+            json!(offsets.start),
+            json!(offsets.tiered_end),
+            json!(offsets.local_start),
+            json!(offsets.end),
+            json!(remote),
+        ]);
     }
     Ok(table(format, &PARTITION_COLUMNS, &rows)?)
 }

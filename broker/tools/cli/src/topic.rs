@@ -7,13 +7,12 @@ use serde_json::{Map, Value, json};
 use strandline_admin::answer::{assignment, check_partition, error_code};
 use strandline_admin::extents::extents;
 use strandline_admin::previews::{Preview, warning_of_creation};
-use strandline_admin::topics::{self, SET_ON_TOPIC};
+use strandline_admin::topics;
 use strandline_admin_api::counted;
 use strandline_admin_api::types::{
     CloneTopic, DeletingChange, ForgetValues, RepairPartition, StoredTopic, UndeleteTopic,
 };
 use strandline_client::Client;
-use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::metadata_response::MetadataResponsePartition;
 use strandline_security::check_topic_name;
 
@@ -301,11 +300,17 @@ const PARTITION_COLUMNS: [&str; 9] = [
 
 async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Result<()> {
     let mut described = Vec::new();
-    for name in names {
-        let topic = topics::describe(client, name).await?;
-        let extents = extents(client, &topic).await;
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    let all = topics::describe_each(client, &names).await?;
+    let extents = extents(client, &all.iter().flatten().collect::<Vec<_>>()).await;
+    let all_configs = topics::set_configs(client, &names).await?;
+    for ((name, topic), configs) in names.into_iter().zip(all).zip(all_configs) {
+        let topic = topic?;
         let row = |partition: &MetadataResponsePartition| {
-            let extent = extents.get(&partition.partition_index).copied().unwrap_or_default();
+            let extent = extents
+                .get(&(name.to_owned(), partition.partition_index))
+                .copied()
+                .unwrap_or_default();
             vec![
                 json!(partition.partition_index),
                 json!(partition.leader_id),
@@ -319,12 +324,14 @@ async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Resu
             ]
         };
         let rows: Vec<Vec<Value>> = topic.partitions.iter().map(row).collect();
-        let configs = configs_of(client, name).await?;
+        let configs = configs?
+            .into_iter()
+            .map(|it| (it.name.to_string(), it.value.unwrap_or_default().to_string()));
         let id = topic.topic_id.to_string();
         if let DataFormat::Json = format {
             let partitions = objects(&PARTITION_COLUMNS, &rows);
             let configs: Map<String, Value> =
-                configs.into_iter().map(|(name, value)| (name, json!(value))).collect();
+                configs.map(|(name, value)| (name, json!(value))).collect();
             described.push(
                 json!({ "topic": name, "id": id, "partitions": partitions, "configs": configs }),
             );
@@ -340,16 +347,6 @@ async fn describe(client: &Client, format: DataFormat, names: &[String]) -> Resu
         json_output(&Value::Array(described))?;
     }
     Ok(())
-}
-
-/// The configs that are set on a topic.
-async fn configs_of(client: &Client, topic: &str) -> Result<Vec<(String, String)>> {
-    let configs = topics::configs(client, topic).await?;
-    let set = configs.iter().filter(|config| config.config_source == SET_ON_TOPIC);
-    let pair = |config: &DescribeConfigsResourceResult| {
-        (config.name.to_string(), config.value.as_deref().unwrap_or_default().to_owned())
-    };
-    Ok(set.map(pair).collect())
 }
 
 /// The options `--set` and `--unset` as names with their new values.

@@ -2,6 +2,7 @@
 
 mod access;
 mod activity;
+mod batches;
 mod certificates;
 mod cluster;
 mod copy_outcome;
@@ -27,6 +28,7 @@ mod usage;
 
 pub use access::*;
 pub use activity::*;
+pub use batches::*;
 pub use certificates::*;
 pub use cluster::*;
 pub use copy_outcome::*;

@@ -25,6 +25,9 @@ lists! {
         /// The topic.
         name: String,
     }
+
+    /// Lists the configs that are set on each topic. It omits topics whose configs the user may not read.
+    struct ListSetConfigs {}
 }
 
 objects! {
@@ -182,6 +185,14 @@ objects! {
         is_set: bool,
         /// The value that the topic policy sets again if the config is deleted.
         policy_default: Option<String>,
+    }
+
+    /// The configs that are set on a topic.
+    struct SetConfigs {
+        /// The topic.
+        topic: String,
+        /// Its configs, without those that have their defaults.
+        configs: Vec<Config>,
     }
 
     /// A topic that was created from the bucket.

@@ -122,9 +122,13 @@ pub(super) async fn acls(cx: &Session, request: ListAcls) -> Result<Page<Acl>> {
     Ok(request.page(rules.into_iter().filter_map(acl), key))
 }
 
-pub(super) async fn create_acl(cx: &Session, request: CreateAcl) -> Result<()> {
+pub(super) fn new_rule(request: CreateAcl) -> Result<acls::Rule> {
     let CreateAcl { user, effect, operation, resource_type, name, is_prefix, host } = request;
-    let rule = rule(Acl { user, effect, operation, resource_type, name, is_prefix, host })?;
+    rule(Acl { user, effect, operation, resource_type, name, is_prefix, host })
+}
+
+pub(super) async fn create_acl(cx: &Session, request: CreateAcl) -> Result<()> {
+    let rule = new_rule(request)?;
     let created = acls::create(&cx.kafka().await?, &[rule]).await;
     created.map(drop).map_err(|error| refused(cx, &error, &[(Limit::Acls, 1)]))
 }

@@ -4,6 +4,7 @@
 mod access;
 mod activity;
 mod backup;
+mod batches;
 mod brokers;
 mod cluster;
 mod cutover;
@@ -63,11 +64,14 @@ handlers! {
     ListTopics => topics::list,
     CreateTopic => topics::create,
     CheckTopic => topics::check,
+    CreateTopics => batches::create_topics,
+    CheckTopics => batches::check_topics,
     GetTopic => topics::get,
     DeleteTopic => topics::delete,
     ListPartitions => topics::partitions,
     AddPartitions => topics::add_partitions,
     ListTopicConfigs => topics::configs,
+    ListSetConfigs => topics::set_configs,
     AlterTopicConfigs => topics::alter_configs,
     PreviewDeletion => topics::preview,
     CloneTopic => stored_topics::clone,
@@ -110,6 +114,7 @@ handlers! {
     DeleteUser => access::delete_user,
     ListAcls => access::acls,
     CreateAcl => access::create_acl,
+    CreateAcls => batches::create_acls,
     DeleteAcl => access::delete_acl,
     ListQuotas => access::quotas,
     AlterQuota => access::alter_quota,

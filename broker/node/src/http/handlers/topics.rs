@@ -3,23 +3,25 @@
 use std::collections::BTreeMap;
 
 use strandline_admin::configs::{self, Owner};
+use strandline_admin::ends::{Asked, lookup};
 use strandline_admin::{previews, repair, topics};
 use strandline_admin_api::Reporter;
 use strandline_admin_api::types::{
     AddPartitions, AlterTopicConfigs, CheckTopic, Config, CreateTopic, CreatedTopic, DeleteTopic,
-    DeletionPreview, GetTopic, ListPartitions, ListTopicConfigs, ListTopics, Operation,
-    OperationKind, Partition, PartitionOffsets, PreviewDeletion, RepairPartition, Topic,
+    DeletionPreview, GetTopic, ListPartitions, ListSetConfigs, ListTopicConfigs, ListTopics,
+    Operation, OperationKind, Partition, PartitionOffsets, PreviewDeletion, RepairPartition,
+    SetConfigs, Topic,
 };
 use strandline_admin_api::{Page, Paged as _, Result};
-use strandline_client::Client;
 use strandline_metadata::Topology;
+use strandline_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use strandline_protocol::messages::metadata_response::MetadataResponseTopic;
-use strandline_security::{TopicPolicy, pin_retention};
+use strandline_security::Operation::DescribeConfigs;
+use strandline_security::{Resource, TopicPolicy, pin_retention};
 
 use super::exceeded_limit::{self, refused};
 use super::{failed, key};
 use crate::http::session::Session;
-use strandline_broker::api::list_offsets::EARLIEST_ON_ALL_DISKS;
 use strandline_metadata::Limit;
 use strandline_operations::{Start, Work};
 
@@ -67,7 +69,7 @@ pub(super) async fn check(cx: &Session, request: CheckTopic) -> Result<()> {
     checked.await.map(drop).map_err(|error| refused(cx, &error, &added))
 }
 
-fn assignments(configs: &BTreeMap<String, String>) -> Vec<String> {
+pub(super) fn assignments(configs: &BTreeMap<String, String>) -> Vec<String> {
     configs.iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
@@ -87,21 +89,17 @@ pub(super) async fn partitions(cx: &Session, request: ListPartitions) -> Result<
         offsets: None,
     });
     let mut page = request.page(partitions, |of| key("", of.partition));
-    // A leader that does not respond is asked only once.
-    let mut silent = Vec::new();
+    let wanted: Vec<_> = page.items.iter().map(|it| (&*request.name, it.partition)).collect();
+    let mut offsets = topics::known_offsets(&client, &wanted).await.map_err(failed)?;
+    let asked = wanted.iter().map(|&(topic, partition)| (topic, partition, Asked::AllDisksStart));
+    let all_disks_starts = lookup(&client, asked.collect::<Vec<_>>()).await.map_err(failed)?;
     for partition in &mut page.items {
-        if let Some(leader) = partition.leader.filter(|leader| !silent.contains(leader)) {
-            partition.offsets = offsets(&client, &request.name, partition.partition).await;
-            silent.extend(partition.offsets.is_none().then_some(leader));
-        }
+        let key = (request.name.clone(), partition.partition);
+        let all_disks_start = all_disks_starts.get(&key).copied();
+        partition.offsets =
+            offsets.remove(&key).map(|it| PartitionOffsets { all_disks_start, ..it });
     }
     Ok(page)
-}
-
-async fn offsets(client: &Client, topic: &str, partition: i32) -> Option<PartitionOffsets> {
-    let offsets = topics::offsets(client, topic, partition).await.ok()?;
-    let all_disks_start = client.offset_at(topic, partition, EARLIEST_ON_ALL_DISKS).await.ok()?;
-    Some(PartitionOffsets { all_disks_start, ..offsets })
 }
 
 pub(super) async fn add_partitions(cx: &Session, request: AddPartitions) -> Result<()> {
@@ -117,9 +115,35 @@ pub(super) async fn add_partitions(cx: &Session, request: AddPartitions) -> Resu
 
 pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<Page<Config>> {
     let configs = topics::configs(&cx.kafka().await?, &request.name).await.map_err(failed)?;
+    let configs = with_policy(cx, &cx.metadata()?.topology(), &request.name, &configs);
+    Ok(request.page(configs, |config| config.name.clone()))
+}
+
+pub(super) async fn set_configs(cx: &Session, request: ListSetConfigs) -> Result<Page<SetConfigs>> {
     let (topology, tenant) = (cx.metadata()?.topology(), cx.visitor.tenant().name());
-    let policy = TopicPolicy::of(&topology, &cx.process.settings, tenant);
-    let set = topology.topic_by_name(tenant, &request.name).map(|topic| &topic.configs);
+    // Asking for the others would fill the audit log with refusals.
+    let may_read = |name: &&str| cx.visitor.may(DescribeConfigs, Resource::topic(name));
+    let own = topology.topics().filter(|topic| *topic.tenant == *tenant);
+    let names = own.map(|topic| &*topic.name).filter(may_read);
+    let Page { items: names, next } = request.page(names, |name| (*name).to_owned());
+    let found = topics::set_configs(&cx.kafka().await?, &names).await.map_err(failed)?;
+    // A topic may have been deleted since.
+    let items = names.into_iter().zip(found).filter_map(|(name, configs)| {
+        let configs = with_policy(cx, &topology, name, &configs.ok()?);
+        Some(SetConfigs { topic: name.to_owned(), configs })
+    });
+    Ok(Page { items: items.collect(), next })
+}
+
+fn with_policy(
+    cx: &Session,
+    topology: &Topology,
+    topic: &str,
+    configs: &[DescribeConfigsResourceResult],
+) -> Vec<Config> {
+    let tenant = cx.visitor.tenant().name();
+    let policy = TopicPolicy::of(topology, &cx.process.settings, tenant);
+    let set = topology.topic_by_name(tenant, topic).map(|topic| &topic.configs);
     let policy_default = |name: &str| {
         let mut left = BTreeMap::clone(set.filter(|set| set.contains_key(name))?);
         left.remove(name);
@@ -133,7 +157,7 @@ pub(super) async fn configs(cx: &Session, request: ListTopicConfigs) -> Result<P
         value: of.value.as_deref().map(str::to_owned),
         is_set: of.config_source == topics::SET_ON_TOPIC,
     });
-    Ok(request.page(configs, |config| config.name.clone()))
+    configs.collect()
 }
 
 pub(super) async fn alter_configs(cx: &Session, request: AlterTopicConfigs) -> Result<()> {

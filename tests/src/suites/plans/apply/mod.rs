@@ -1,6 +1,7 @@
 //! `export` and `apply --prune` lead from one random state to the next, for the operator and for a
 //! tenant with limits. Each state is made in a tenant of its own, and exported from there.
 
+mod batches;
 mod relay;
 mod state;
 
@@ -40,6 +41,8 @@ pub(super) fn run(run: &mut Run) -> Result<()> {
         run.check(format!("apply: random pairs of states, as {user}"), walked);
     }
     run.check("apply: a quota is checked before the first change", invalid_quota(&site));
+    run.check("commands send no request for each topic", batches::few_requests(&site));
+    run.check("each item of a batch has its own result", batches::mixed_results(&site));
     site.check_logs(&[])
 }
 
