@@ -24,18 +24,28 @@ const JAVA_OPTIONS: [&str; 7] = [
     "-XX:+ExplicitGCInvokesConcurrent",
 ];
 
+/// The timeouts after which Kafka would move its leaders.
+const FAILURE_TIMEOUTS: [&str; 3] =
+    ["broker.session.timeout.ms", "controller.quorum.fetch.timeout.ms", "replica.lag.time.max.ms"];
+
 /// Apache Kafka, assembled.
 #[derive(Debug, Clone)]
 pub(crate) struct ApacheKafka {
     jars: PathBuf,
     java: PathBuf,
     flushes: bool,
+    is_pausable: bool,
 }
 
 impl ApacheKafka {
     /// Fetches the jars unless they are there.
     pub(crate) fn assemble() -> Result<Self> {
-        Ok(Self { jars: tools::kafka_jars()?, java: tools::java()?, flushes: false })
+        Ok(Self {
+            jars: tools::kafka_jars()?,
+            java: tools::java()?,
+            flushes: false,
+            is_pausable: false,
+        })
     }
 
     /// The same with `flush.messages=1` for all topics, which is the promise that Strandline makes.
@@ -50,6 +60,9 @@ impl ApacheKafka {
         // A warm-up writes more than the disk holds, so deleted records must go at once.
         for setting in ["log.retention.check.interval.ms=500", "log.segment.delete.delay.ms=0"] {
             command.args(["--override", setting]);
+        }
+        for timeout in FAILURE_TIMEOUTS.iter().filter(|_| self.is_pausable) {
+            command.arg("--override").arg(format!("{timeout}=3600000"));
         }
         if self.flushes {
             command.args(["--override", "log.flush.interval.messages=1"]);
@@ -141,6 +154,10 @@ impl System for ApacheKafka {
 
     fn is_kafka(&self) -> bool {
         true
+    }
+
+    fn pausable(&self) -> Box<dyn System> {
+        Box::new(Self { is_pausable: true, ..self.clone() })
     }
 
     fn is_durable(&self) -> bool {

@@ -16,8 +16,8 @@ use crate::workloads::{
     backlog, cloud, cluster, connections, consume, counts, crowd, failover, files, frozen, growth,
     headline, history, idle, key_order, latency, link, many_partitions, neighbour, packet_loss,
     partitions, perf_test, produce, production, rebalance, recovery, recovery_point, replay,
-    replicated, replication, schemas, soak, start, tables, tails, tenants, tls, transactions,
-    upsert, zones,
+    replicated, replication, schemas, small, soak, start, tables, tails, tenants, tls,
+    transactions, upsert, zones,
 };
 use crate::{interrupt, report};
 
@@ -153,6 +153,7 @@ const METRICS: &[(&str, Metric)] = &[
     ("production", production::rows),
     ("packet-loss", packet_loss::rows),
     ("headline", headline::rows),
+    ("small", small::rows),
     ("crowd", crowd::rows),
     ("neighbour", neighbour::rows),
     ("ceilings", replicated::ceiling_rows),

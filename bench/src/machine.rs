@@ -6,10 +6,12 @@ use std::os::fd::AsFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use strandline_harness::machine::Network;
+use strandline_harness::wait::wait_until;
 
 /// The settings of the kernel that are changed now, with their former values, oldest first.
 static CHANGED: Mutex<Vec<(PathBuf, String)>> = Mutex::new(Vec::new());
@@ -121,4 +123,17 @@ pub(crate) fn drop_page_cache() -> Result<()> {
         .open("/proc/sys/vm/drop_caches")
         .and_then(|mut file| file.write_all(b"3"))
         .context("drop the page cache")
+}
+
+/// Waits until the brokers have written their new journal files, which would delay every flush.
+pub(crate) fn wait_until_disk_is_quiet(dir: &Path) -> Result<()> {
+    const WINDOW: Duration = Duration::from_secs(2);
+    const BYTES_MAX: u64 = 4 << 20;
+    rustix::fs::sync();
+    let written = || device_written_bytes(dir).unwrap_or(0);
+    wait_until("the disk is quiet", Duration::from_secs(300), || {
+        let before = written();
+        std::thread::sleep(WINDOW);
+        Ok(written() - before <= BYTES_MAX)
+    })
 }

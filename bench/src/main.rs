@@ -15,6 +15,7 @@ mod connection;
 mod interrupt;
 mod load;
 mod machine;
+mod pause;
 mod process;
 mod raw;
 mod report;

@@ -107,13 +107,22 @@ pub(crate) fn threads(pid: u32) -> Result<BTreeMap<OsString, Thread>> {
     Ok(fs::read_dir(format!("/proc/{pid}/task"))?.flatten().map(describe).collect())
 }
 
-/// The system calls that `pid` makes while `work` runs, counted by `perf`.
+/// How often the living threads of these processes have slept.
+///
+/// # Errors
+/// If a process is gone.
+pub(crate) fn wake_ups(pids: &[u32]) -> Result<u64> {
+    pids.iter().map(|pid| Ok(threads(*pid)?.values().map(|it| it.wake_ups).sum::<u64>())).sum()
+}
+
+/// The system calls that these processes make while `work` runs, counted by `perf`.
 ///
 /// # Errors
 /// If `perf` is missing or may not use tracepoints, or if `work` fails.
-pub(crate) fn system_calls<T>(pid: u32, work: impl FnOnce() -> Result<T>) -> Result<(u64, T)> {
+pub(crate) fn system_calls<T>(pids: &[u32], work: impl FnOnce() -> Result<T>) -> Result<(u64, T)> {
+    let pids: Vec<_> = pids.iter().map(u32::to_string).collect();
     let mut perf = Command::new("perf")
-        .args(["stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "-p", &pid.to_string()])
+        .args(["stat", "-x", ",", "-e", "raw_syscalls:sys_enter", "-p", &pids.join(",")])
         // `perf` counts from the start of this command until its input is closed.
         .args(["--", "sh", "-c", "echo; cat"])
         .stdin(Stdio::piped())

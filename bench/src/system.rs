@@ -38,6 +38,9 @@ pub(crate) trait System {
         true
     }
 
+    /// The same system, with timeouts that outlast a [pause](crate::pause) if it needs them.
+    fn pausable(&self) -> Box<dyn System>;
+
     /// Prepares `dir` for a first start (formatting and the like), outside of any measurement.
     fn prepare(&self, dir: &Path) -> Result<()>;
 
@@ -118,14 +121,17 @@ impl Broker {
 
     /// SIGSTOP: what others see when a machine loses its power or its network.
     pub(crate) fn freeze(&self) -> Result<()> {
+        self.signal(Signal::STOP)
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).context("a pid")?;
-        Ok(rustix::process::kill_process(pid, Signal::STOP)?)
+        Ok(rustix::process::kill_process(pid, signal)?)
     }
 
     /// SIGTERM, and waits for the end.
     pub(crate) fn stop(&mut self) -> Result<()> {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).context("a pid")?;
-        rustix::process::kill_process(pid, Signal::TERM)?;
+        self.signal(Signal::TERM)?;
         self.child.wait()?;
         Ok(())
     }
@@ -140,7 +146,7 @@ impl Drop for Broker {
 }
 
 /// Our broker, built in the profile of packages.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Strandline {
     pub(crate) binary: PathBuf,
     name: &'static str,
@@ -251,6 +257,10 @@ impl System for Strandline {
 
     fn name(&self) -> &'static str {
         self.name
+    }
+
+    fn pausable(&self) -> Box<dyn System> {
+        Box::new(self.clone())
     }
 
     fn prepare(&self, dir: &Path) -> Result<()> {

@@ -3,14 +3,17 @@
 //! Kafka's CPU time per byte falls fivefold over several minutes, in noisy steps. So two similar
 //! passes prove nothing, and neither does a fixed time.
 
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
+use strandline_harness::wire::Wire;
 use tempfile::TempDir;
 
 use crate::compare::Run;
 use crate::load::create_topic;
 use crate::machine::prefault_free;
+use crate::pause;
 use crate::process::{cpu_time, thread_cpu_time};
 use crate::rounds::order;
 use crate::row::{Row, Target};
@@ -38,19 +41,25 @@ pub(crate) struct Running {
     pub(crate) name: &'static str,
     pub(crate) is_kafka: bool,
     pub(crate) brokers: Vec<Broker>,
+    pub(crate) is_paused: AtomicBool,
     // After the brokers, which are to end first.
     pub(crate) dir: TempDir,
 }
 
 impl Running {
+    pub(crate) fn new(system: &dyn System, brokers: Vec<Broker>, dir: TempDir) -> Self {
+        let (name, is_kafka) = (system.name(), system.is_kafka());
+        Self { name, is_kafka, brokers, is_paused: AtomicBool::new(false), dir }
+    }
+
     /// One broker with the usual topic.
     pub(crate) fn single(run: &Run, system: &dyn System) -> Result<Self> {
         let dir = run.empty_directory()?;
         system.prepare(dir.path())?;
-        let mut broker = system.spawn(dir.path(), None)?;
+        let mut broker = system.pausable().spawn(dir.path(), None)?;
         broker.wait_until_listening()?;
         create_topic(&broker.bootstrap, TOPIC, PARTITIONS)?;
-        Ok(Self { name: system.name(), is_kafka: system.is_kafka(), brokers: vec![broker], dir })
+        Ok(Self::new(system, vec![broker], dir))
     }
 
     /// The same for each system of the run.
@@ -60,6 +69,18 @@ impl Running {
 
     pub(crate) fn bootstrap(&self) -> &str {
         &self.brokers[0].bootstrap
+    }
+
+    pub(crate) fn pids(&self) -> Vec<u32> {
+        self.brokers.iter().map(Broker::pid).collect()
+    }
+
+    /// The address of the leader of each partition.
+    pub(crate) fn leaders(&self, topic: &str) -> Result<Vec<String>> {
+        let mut wire = Wire::connect(self.bootstrap())?;
+        let (placements, brokers) = (wire.placements(topic)?, wire.brokers()?);
+        let address = |leader| brokers.get(&leader).cloned().context("a partition has no leader");
+        placements.iter().map(|placement| address(placement.leader)).collect()
     }
 
     /// The CPU seconds of all brokers, and those of their compilers.
@@ -73,6 +94,14 @@ impl Running {
         }
         Ok(seconds)
     }
+}
+
+/// How much a workload writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Writes {
+    Few,
+    /// So much that Kafka needs new pages for its page cache all the time.
+    Many,
 }
 
 /// What one pass of a workload has done. It should take some seconds.
@@ -128,10 +157,12 @@ fn mean(values: &[f64]) -> f64 {
 }
 
 /// Warms each of `systems` with `pass`, and then measures that in alternating rounds. `clean_up`
-/// follows each pass, and is not measured. Both get the place of the system in the list.
+/// follows each pass, and is not measured. Both get the place of the system in the list. The other
+/// systems are paused meanwhile.
 pub(crate) fn measure(
     run: &Run,
     systems: &[&Running],
+    writes: Writes,
     mut pass: impl FnMut(usize) -> Result<Pass>,
     clean_up: impl Fn(usize) -> Result<()>,
 ) -> Result<Vec<Series>> {
@@ -148,6 +179,7 @@ pub(crate) fn measure(
     };
     let mut all = Vec::new();
     for (at, system) in systems.iter().enumerate() {
+        pause::all_but(systems, at)?;
         let mut warm_up = Series::default();
         let started = Instant::now();
         turn(at, &mut warm_up)?;
@@ -158,13 +190,17 @@ pub(crate) fn measure(
         all.push(Series { is_cold: system.is_kafka && !warm_up.is_warm(), ..Series::default() });
     }
     for at in order(systems.len(), run.warm_rounds()) {
+        pause::all_but(systems, at)?;
         // The turn before has left pages to write and blocks to free.
         rustix::fs::sync();
         // The host takes back the pages of deleted segments while another system has its turn.
         // Kafka writes to the page cache, so it would pay for getting them again.
-        prefault_free(run.memory.path())?;
+        if writes == Writes::Many {
+            prefault_free(run.memory.path())?;
+        }
         turn(at, &mut all[at])?;
     }
+    systems.iter().try_for_each(|system| pause::resume(system))?;
     Ok(all)
 }
 

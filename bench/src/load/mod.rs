@@ -8,6 +8,7 @@ mod leader;
 mod paced;
 mod periodic;
 mod producer;
+mod share_worker;
 mod sink;
 mod stream;
 mod topic;
@@ -23,10 +24,12 @@ pub(crate) use periodic::Periodic;
 pub(crate) use producer::{
     ProduceLoad, Produced, batch, check, frame, frame_of_all, produce, produce_one,
 };
+pub(crate) use share_worker::{ShareGroup, ShareWorker};
 pub(crate) use sink::generator_limit;
 pub(crate) use stream::{Events, IN_FLIGHT, Stream};
 pub(crate) use topic::{
     create_led_topic, create_replicated_topic, create_topic, delete_records, delete_topic,
-    end_offsets, offsets_at, set_config, set_topic_config, trim, wait_until_served,
+    end_offsets, offsets_at, place_topic, remove_topic, set_config, set_topic_config, trim,
+    wait_until_led_in_turn, wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

@@ -93,6 +93,17 @@ pub(crate) fn create_replicated_topic(
     partitions: i32,
     configs: &[(&str, &str)],
 ) -> Result<()> {
+    place_topic(brokers, name, partitions, configs)?;
+    wait_until_led_in_turn(brokers, name, partitions)
+}
+
+/// The same, but a broker that has just been fenced may not lead its partitions yet.
+pub(crate) fn place_topic(
+    brokers: &[Broker],
+    name: &str,
+    partitions: i32,
+    configs: &[(&str, &str)],
+) -> Result<()> {
     let bootstrap = &brokers[0].bootstrap;
     let assignment = |partition_index: i32| {
         let mut broker_ids: Vec<i32> = (1..).take(brokers.len()).collect();
@@ -111,7 +122,14 @@ pub(crate) fn create_replicated_topic(
         assignments: (0..partitions).map(assignment).collect(),
         configs: configs.iter().map(config).chain([in_sync]).collect(),
     };
-    create(bootstrap, topic, partitions, brokers.len())?;
+    create(bootstrap, topic, partitions, brokers.len())
+}
+
+pub(crate) fn wait_until_led_in_turn(
+    brokers: &[Broker],
+    name: &str,
+    partitions: i32,
+) -> Result<()> {
     for (first, broker) in (0..partitions).zip(brokers) {
         let led = (first..partitions).step_by(brokers.len()).collect();
         wait_until_served(&broker.bootstrap, name, led)?;
@@ -192,9 +210,14 @@ pub(crate) fn trim(brokers: &[Broker], name: &str, partitions: i32, kept: i64) -
 /// Deletes such a topic. Its records go first, so that nothing is left to do in the background.
 pub(crate) fn delete_topic(system: &Running, name: &str, partitions: i32) -> Result<()> {
     delete_records(system, name, partitions)?;
+    remove_topic(system.bootstrap(), name)
+}
+
+/// Deletes a topic at once.
+pub(crate) fn remove_topic(bootstrap: &str, name: &str) -> Result<()> {
     let topic_names = vec![name.into()];
     let request = DeleteTopicsRequest { topic_names, timeout_ms: 60_000, ..Default::default() };
-    let answer = Connection::open(system.bootstrap())?.call(&request, DELETE_TOPICS_VERSION)?;
+    let answer = Connection::open(bootstrap)?.call(&request, DELETE_TOPICS_VERSION)?;
     ensure!(answer.responses[0].error_code == 0, "delete {name}: {:?}", answer.responses[0]);
     Ok(())
 }

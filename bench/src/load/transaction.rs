@@ -32,11 +32,12 @@ const RETRY: Duration = Duration::from_millis(1);
 /// Longest wait for that.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A transactional producer on one broker.
+/// A transactional producer for the partitions of one leader.
 pub(crate) struct TransactionalProducer {
     id: String,
     topic: String,
-    connection: Connection,
+    leader: Connection,
+    coordinator: Connection,
     producer_id: i64,
     epoch: i16,
 }
@@ -66,17 +67,17 @@ fn until_ready<T>(mut call: impl FnMut() -> Result<(i16, T)>) -> Result<T> {
 }
 
 impl TransactionalProducer {
-    pub(crate) fn start(bootstrap: &str, id: String, topic: &str) -> Result<Self> {
-        let mut connection = Connection::open(bootstrap)?;
+    pub(crate) fn start(leader: &str, id: String, topic: &str) -> Result<Self> {
+        let mut leader = Connection::open(leader)?;
         let find = FindCoordinatorRequest {
             key: id.as_str().into(),
             key_type: TRANSACTION,
             ..Default::default()
         };
-        until_ready(|| {
-            let found = connection.call(&find, FIND_COORDINATOR_VERSION)?;
-            Ok((found.error_code, ()))
-        })?;
+        let mut coordinator = Connection::open(&until_ready(|| {
+            let found = leader.call(&find, FIND_COORDINATOR_VERSION)?;
+            Ok((found.error_code, format!("{}:{}", found.host, found.port)))
+        })?)?;
         let init = InitProducerIdRequest {
             transactional_id: Some(id.as_str().into()),
             transaction_timeout_ms: 60_000,
@@ -85,17 +86,17 @@ impl TransactionalProducer {
             ..Default::default()
         };
         let (producer_id, epoch) = until_ready(|| {
-            let answer = connection.call(&init, INIT_PRODUCER_ID_VERSION)?;
+            let answer = coordinator.call(&init, INIT_PRODUCER_ID_VERSION)?;
             Ok((answer.error_code, (answer.producer_id, answer.producer_epoch)))
         })?;
-        Ok(Self { id, topic: topic.to_owned(), connection, producer_id, epoch })
+        Ok(Self { id, topic: topic.to_owned(), leader, coordinator, producer_id, epoch })
     }
 
     /// Writes `records` to each of the partitions and commits them. Returns how long the commit took.
     pub(crate) fn transact(&mut self, partitions: &[i32], records: usize) -> Result<Duration> {
         for partition in partitions {
             let request = self.request(*partition, records)?;
-            let connection = &mut self.connection;
+            let connection = &mut self.leader;
             until_ready(|| {
                 let answer = connection.call(&request, PRODUCE_VERSION)?;
                 Ok((answer.responses[0].partition_responses[0].error_code, ()))
@@ -108,7 +109,7 @@ impl TransactionalProducer {
             committed: true,
         };
         let started = Instant::now();
-        let connection = &mut self.connection;
+        let connection = &mut self.coordinator;
         (self.producer_id, self.epoch) = until_ready(|| {
             let answer = connection.call(&end, END_TXN_VERSION)?;
             Ok((answer.error_code, (answer.producer_id, answer.producer_epoch)))

@@ -67,7 +67,7 @@ fn measure(system: &dyn System, dir: &Path) -> Result<Vec<Cost>> {
         let count = requests(&mut crowd)?.latencies.len() as f64;
         let after = usage(broker.pid())?;
         // In a window of its own, because counting costs CPU time.
-        let (calls, traced) = system_calls(broker.pid(), || requests(&mut crowd))?;
+        let (calls, traced) = system_calls(&[broker.pid()], || requests(&mut crowd))?;
         Ok(Cost {
             cpu_micros: after.cpu.saturating_sub(before.cpu).as_secs_f64() * 1e6 / count,
             switches: after.context_switches.saturating_sub(before.context_switches) as f64 / count,

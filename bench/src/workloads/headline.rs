@@ -12,7 +12,7 @@ use crate::load::{Crowd, ProduceLoad, create_topic, delete_records, generator_li
 use crate::process::usage;
 use crate::raw::{durable_append, durable_write};
 use crate::row::{Row, Target, median};
-use crate::warm::{self, Pass, Running, Series};
+use crate::warm::{self, Pass, Running, Series, Writes};
 
 const BACKLOG: &str = "backlog";
 
@@ -80,7 +80,7 @@ fn single_records(run: &Run, systems: &[&Running], clients: usize) -> Result<Vec
         let figure = if clients == 1 { median(&answered.latencies) } else { answered.per_second };
         Ok(Pass { work: answered.latencies.len() as f64 / 1e6, figure })
     };
-    warm::measure(run, systems, pass, |_| Ok(()))
+    warm::measure(run, systems, Writes::Many, pass, |_| Ok(()))
 }
 
 fn batches(run: &Run, systems: &[&Running], bytes: u64) -> Result<Vec<Series>> {
@@ -88,7 +88,9 @@ fn batches(run: &Run, systems: &[&Running], bytes: u64) -> Result<Vec<Series>> {
         let produced = produce(systems[at].bootstrap(), &load(bytes))?;
         Ok(Pass { work: produced.bytes as f64 / 1e9, figure: produced.megabytes_per_second() })
     };
-    warm::measure(run, systems, pass, |at| delete_records(systems[at], TOPIC, PARTITIONS))
+    warm::measure(run, systems, Writes::Many, pass, |at| {
+        delete_records(systems[at], TOPIC, PARTITIONS)
+    })
 }
 
 /// Both systems have the records in memory.
@@ -106,5 +108,5 @@ fn backlog(run: &Run, systems: &[&Running], bytes: u64) -> Result<Vec<Series>> {
         }
         Ok(Pass { work: read / 1e9, figure: read / 1e6 / started.elapsed().as_secs_f64() })
     };
-    warm::measure(run, systems, pass, |_| Ok(()))
+    warm::measure(run, systems, Writes::Many, pass, |_| Ok(()))
 }

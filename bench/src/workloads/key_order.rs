@@ -1,29 +1,28 @@
 //! Workers that share one partition with three replicas, with and without order per key.
 
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use strandline_harness::http;
-use strandline_harness::wire::Wire;
-use strandline_protocol::Uuid;
-use strandline_protocol::messages::share_fetch_request::{
-    AcknowledgementBatch, FetchPartition, FetchTopic,
-};
-use strandline_protocol::messages::{ShareFetchRequest, ShareGroupHeartbeatRequest};
 use strandline_protocol::record_batch::RecordBatchBuilder;
 
 use super::replicated::start;
 use crate::compare::Run;
 use crate::connection::Connection;
-use crate::load::{check, consume_while, create_replicated_topic, frame, set_config};
+use crate::load::{
+    IN_FLIGHT, ShareGroup, ShareWorker, check, consume_while, create_replicated_topic, frame,
+};
+use crate::machine::wait_until_disk_is_quiet;
 use crate::row::{Row, Target};
 use crate::system::{System, node_admin_address};
-use crate::warm::{self, Pass, Running};
+use crate::warm::{self, Pass, Running, Writes};
 
 const WORKERS: usize = 16;
 const KEYS: u64 = 1_000;
 const RECORD_BYTES: usize = 1_024;
+pub(super) const SMALL_RECORD_BYTES: usize = 100;
 const BATCH_RECORDS: usize = 62;
 const POLL_RECORDS: i32 = 20;
 const DEFAULT_POLL_RECORDS: i32 = 500;
@@ -36,11 +35,7 @@ const BATCHES_WITHOUT_WORK: usize = 12_000;
 const TIME: Duration = Duration::from_secs(8);
 const TIME_WITHOUT_WORK: Duration = Duration::from_secs(3);
 
-const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
-
-const GROUP_RESOURCE: i8 = 32;
-const RECORD_LIMIT: i8 = 1;
-const ACCEPT: i8 = 1;
+const HTTP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One share group on one topic.
 #[derive(Debug, Clone, Copy)]
@@ -71,8 +66,9 @@ impl Worked {
 
 pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
     let cluster = start(run, &run.strandline, true, None)?;
-    fill(&cluster, "keys", KEYS, BATCHES)?;
-    fill(&cluster, "key", 1, BATCHES)?;
+    fill(&cluster, ("keys", KEYS), BATCHES, RECORD_BYTES)?;
+    fill(&cluster, ("key", 1), BATCHES, RECORD_BYTES)?;
+    wait_until_disk_is_quiet(&run.dir)?;
     let plain = Queue { topic: "keys", is_ordered: false, work: WORK, records: POLL_RECORDS };
     let ordered = Queue { is_ordered: true, ..plain };
     let queues = [plain, ordered, Queue { topic: "key", ..ordered }];
@@ -116,10 +112,11 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
 /// Workers that do nothing, so that the brokers limit them, in both systems.
 pub(crate) fn without_order(run: &Run) -> Result<Vec<Row>> {
     let prepare = |system: &dyn System| -> Result<Running> {
-        let cluster = start(run, system, true, None)?;
-        fill(&cluster, "keys", KEYS, BATCHES_WITHOUT_WORK).map(|()| cluster)
+        let cluster = start(run, system, false, None)?;
+        fill(&cluster, ("keys", KEYS), BATCHES_WITHOUT_WORK, SMALL_RECORD_BYTES).map(|()| cluster)
     };
     let (clusters, mut groups) = ([prepare(&run.strandline)?, prepare(&*run.other)?], 0);
+    wait_until_disk_is_quiet(&run.dir)?;
     let mut row = |records: i32| {
         let queue = Queue { topic: "keys", is_ordered: false, work: Duration::ZERO, records };
         let pass = |at: usize| {
@@ -128,7 +125,7 @@ pub(crate) fn without_order(run: &Run) -> Result<Vec<Row>> {
                 queue.measure(&clusters[at], &format!("group-{groups}"), TIME_WITHOUT_WORK)?;
             Ok(Pass { work: worked.records / 1e6, figure: worked.rate() })
         };
-        let series = warm::measure(run, &clusters.each_ref(), pass, |_| Ok(()))?;
+        let series = warm::measure(run, &clusters.each_ref(), Writes::Few, pass, |_| Ok(()))?;
         let metric = format!("share group without order or work, {records} records per fetch");
         let target = Target::RatioAtLeast(if run.other.is_kafka() { 2.0 } else { 1.0 });
         Ok(series[0].row(&series[1..], &metric, "1/s", |it| &it.figures, target))
@@ -138,21 +135,31 @@ pub(crate) fn without_order(run: &Run) -> Result<Vec<Row>> {
 
 /// Writes uncompressed records with random keys to the first partition of a new topic, which the first
 /// broker leads. The other partitions stay empty, and keep the balancer from moving that leadership.
-fn fill(cluster: &Running, topic: &str, keys: u64, batches: usize) -> Result<()> {
+pub(super) fn fill(
+    cluster: &Running,
+    (topic, keys): (&str, u64),
+    batches: usize,
+    record_bytes: usize,
+) -> Result<()> {
     create_replicated_topic(&cluster.brokers, topic, 3, &[("retention.ms", "-1")])?;
     let (mut connection, mut random) = (Connection::open(cluster.bootstrap())?, 1_u64);
+    let (value, mut in_flight) = (vec![b'v'; record_bytes], VecDeque::new());
     for _ in 0..batches {
         let mut builder = RecordBatchBuilder::default();
         for _ in 0..BATCH_RECORDS {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             let key = ((random >> 33) % keys).to_string();
-            builder.append(1, Some(key.as_bytes()), Some(&[b'v'; RECORD_BYTES]), &[])?;
+            builder.append(1, Some(key.as_bytes()), Some(&value), &[])?;
         }
         let mut frame = frame(topic, 0, &builder.build()?)?;
-        let id = connection.send(&mut frame)?;
-        check(&mut connection, id, &frame)?;
+        in_flight.push_back((connection.send(&mut frame)?, frame));
+        if in_flight.len() == IN_FLIGHT
+            && let Some((id, frame)) = in_flight.pop_front()
+        {
+            check(&mut connection, id, &frame)?;
+        }
     }
-    Ok(())
+    in_flight.into_iter().try_for_each(|(id, frame)| check(&mut connection, id, &frame))
 }
 
 /// A classic group gives the partition to one of its members, so the others do not matter.
@@ -176,7 +183,7 @@ fn http_rate(cluster: &Running, queue: &str) -> Result<f64> {
             &address,
             &format!("POST /v1/queues{path}"),
             &body.to_string(),
-            JOIN_TIMEOUT,
+            HTTP_TIMEOUT,
         )?;
         ensure!(status < 300, "status {status}: {text}");
         Ok(serde_json::from_str(&text)?)
@@ -216,24 +223,14 @@ fn http_rate(cluster: &Running, queue: &str) -> Result<f64> {
 }
 
 impl Queue<'_> {
-    fn measure(self, cluster: &Running, group: &str, time: Duration) -> Result<Worked> {
-        let leader = cluster.bootstrap();
-        let mut connection = Connection::open(leader)?;
-        set_config(&mut connection, GROUP_RESOURCE, group, "share.auto.offset.reset", "earliest")?;
-        if self.is_ordered {
-            set_config(&mut connection, GROUP_RESOURCE, group, "share.ordering", "key")?;
-        }
-        let members: Vec<_> = (0..WORKERS).map(|number| format!("worker-{number}")).collect();
-        let mut topic_id = Uuid::default();
-        for member in &members {
-            topic_id = self.join(leader, group, member)?;
-        }
+    fn measure(self, cluster: &Running, name: &str, time: Duration) -> Result<Worked> {
+        let Self { topic, is_ordered, .. } = self;
+        let leader = &cluster.leaders(topic)?[0];
+        let workers = ShareGroup { leader, name, topic, is_ordered }.join(WORKERS, self.records)?;
         let started = Instant::now();
-        let work = |member| {
-            self.work(leader, request(group, member, topic_id, self.records), started + time)
-        };
+        let work = |worker| self.work(worker, started + time);
         let parts: Result<Vec<_>> = std::thread::scope(|scope| {
-            let workers: Vec<_> = members.iter().map(|it| scope.spawn(|| work(it))).collect();
+            let workers: Vec<_> = workers.into_iter().map(|it| scope.spawn(|| work(it))).collect();
             workers.into_iter().map(|worker| worker.join().expect("no worker panics")).collect()
         });
         let mut sum = Worked { seconds: started.elapsed().as_secs_f64(), ..Worked::default() };
@@ -244,83 +241,18 @@ impl Queue<'_> {
         Ok(sum)
     }
 
-    /// Returns the topic's id. A measurement is shorter than a session, so no later heartbeat is needed.
-    fn join(self, bootstrap: &str, group: &str, member: &str) -> Result<Uuid> {
-        let mut request = ShareGroupHeartbeatRequest {
-            group_id: group.into(),
-            member_id: member.into(),
-            subscribed_topic_names: Some(vec![self.topic.into()]),
-            ..Default::default()
-        };
-        let (mut wire, deadline) = (Wire::connect(bootstrap)?, Instant::now() + JOIN_TIMEOUT);
-        // Kafka creates its internal topics first, and assigns a partition once its state is stored.
-        loop {
-            let response = wire.coordinator(group).and_then(|coordinator| {
-                Connection::open(&wire.brokers()?[&coordinator])?.call(&request, 1)
-            });
-            if let Ok(response) = &response
-                && response.error_code == 0
-            {
-                request.member_epoch = response.member_epoch;
-                if let Some(topic) =
-                    response.assignment.iter().flat_map(|it| &it.topic_partitions).next()
-                {
-                    return Ok(topic.topic_id);
-                }
-            }
-            ensure!(Instant::now() < deadline, "no assignment: {response:?}");
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    }
-
-    /// As Java's consumer, it sends its acknowledgements with its next fetch.
-    fn work(self, leader: &str, mut request: ShareFetchRequest, end: Instant) -> Result<Worked> {
-        let (mut connection, mut worked) = (Connection::open(leader)?, Worked::default());
-        while Instant::now() < end {
-            let response = connection.call(&request, 2)?;
-            ensure!(response.error_code == 0, "a share fetch has failed: {response:?}");
-            request.share_session_epoch += 1;
-            let accepted = &mut request.topics[0].partitions[0].acknowledgement_batches;
-            if accepted.is_empty()
-                && worked.records > 0.0
-                && response.responses.is_empty()
-                && self.work.is_zero()
-            {
-                break;
-            }
-            accepted.clear();
-            for found in response.responses.iter().flat_map(|topic| &topic.partitions) {
-                let errors = (found.error_code, found.acknowledge_error_code);
-                ensure!(errors == (0, 0), "a share fetch has the errors {errors:?}");
-                worked.bytes += found.records.len() as f64;
-                for acquired in &found.acquired_records {
-                    let (first_offset, last_offset) = (acquired.first_offset, acquired.last_offset);
-                    (first_offset..=last_offset).for_each(|_| std::thread::sleep(self.work));
-                    worked.records += (last_offset + 1 - first_offset) as f64;
-                    let acknowledge_types = vec![ACCEPT];
-                    accepted.push(AcknowledgementBatch {
-                        first_offset,
-                        last_offset,
-                        acknowledge_types,
-                    });
-                }
-            }
+    fn work(self, mut worker: ShareWorker, end: Instant) -> Result<Worked> {
+        let (mut worked, mut empty_fetches) = (Worked::default(), 0);
+        // The first fetch without records may only have acknowledged some. The second has waited.
+        let is_drained =
+            |worked: Worked, empty| self.work.is_zero() && worked.records > 0.0 && empty > 1;
+        while Instant::now() < end && !is_drained(worked, empty_fetches) {
+            let delivered = worker.fetch()?;
+            (0..delivered.records).for_each(|_| std::thread::sleep(self.work));
+            worked.records += f64::from(delivered.records);
+            worked.bytes += delivered.bytes as f64;
+            empty_fetches = if delivered.records == 0 { empty_fetches + 1 } else { 0 };
         }
         Ok(worked)
-    }
-}
-
-fn request(group: &str, member: &str, topic_id: Uuid, records: i32) -> ShareFetchRequest {
-    ShareFetchRequest {
-        group_id: Some(group.into()),
-        member_id: Some(member.into()),
-        max_wait_ms: 100,
-        min_bytes: 1,
-        max_bytes: 50 << 20,
-        max_records: records,
-        batch_size: records,
-        share_acquire_mode: RECORD_LIMIT,
-        topics: vec![FetchTopic { topic_id, partitions: vec![FetchPartition::default()] }],
-        ..Default::default()
     }
 }

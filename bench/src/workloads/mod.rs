@@ -31,6 +31,7 @@ pub(crate) mod replay;
 pub(crate) mod replicated;
 pub(crate) mod replication;
 pub(crate) mod schemas;
+pub(crate) mod small;
 pub(crate) mod soak;
 pub(crate) mod start;
 pub(crate) mod tables;

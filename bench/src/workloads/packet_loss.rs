@@ -8,7 +8,7 @@ use super::replicated::{LZ4, Load, start, sum};
 use crate::compare::Run;
 use crate::machine::{KernelSetting, with_ethernet_mtu};
 use crate::row::{Row, Target};
-use crate::warm;
+use crate::warm::{self, Writes};
 
 /// Lost packets of a thousand, and the share of the rate that must remain.
 const LOSSES: [(u32, f64); 3] = [(0, 1.0), (1, 0.8), (10, 0.0)];
@@ -27,7 +27,7 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
         let clean_up = load.clean_up();
         // As many passes before the first round as the other cluster has had.
         (1..LOSSES.len()).try_for_each(|_| load.pass().and_then(|_| clean_up()))?;
-        warm::measure(run, &[&ours], |_| load.pass(), |_| clean_up())
+        warm::measure(run, &[&ours], Writes::Many, |_| load.pass(), |_| clean_up())
     })?;
     let metric = "replication with UDP buffers of 208 KiB, against 4 MiB";
     rows.push(Row::new(metric, "MB/s", &rates[0].figures, &[], Target::OfLimitAtLeast(0.8, &best)));
@@ -58,7 +58,7 @@ fn lossy(run: &Run) -> Result<(Vec<Row>, Vec<f64>)> {
         lost[at].push(1e2 * (after.0 - before.0) * f64::from(PACKET_BYTES) / (after.1 - before.1));
         Ok(pass)
     };
-    let all = warm::measure(run, &LOSSES.map(|_| &ours), pass, |_| clean_up())?;
+    let all = warm::measure(run, &LOSSES.map(|_| &ours), Writes::Many, pass, |_| clean_up())?;
     let mut rows = Vec::new();
     for (at, (per_thousand, share)) in LOSSES.into_iter().enumerate().skip(1) {
         let percent = f64::from(per_thousand) / 10.0;

@@ -26,6 +26,8 @@ use crate::load::{
     ProduceLoad, Stream, consume, create_topic, json_events, offsets_at, produce, wait_until_served,
 };
 use crate::machine::prefault_free;
+use crate::process::usage;
+use crate::rounds::order;
 use crate::row::{Row, Target, median};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -144,7 +146,36 @@ pub(crate) fn command_rows(run: &Run) -> Result<Vec<Row>> {
     }
     let metric = "`replay` of 100 partitions, GETs in a row";
     let replay = Row::new(metric, "GETs", &in_a_row, &[], Target::AtMost(9.0));
-    Ok(vec![replay, current(&mut aged)?])
+    Ok(vec![replay, current(&mut aged)?, without_unpacking(run)?])
+}
+
+/// The broker's CPU time for `replay`, which takes zstd batches, and for a consumer of the originals.
+fn without_unpacking(run: &Run) -> Result<Row> {
+    let (mut aged, hours, events) = (Aged::start(run, &["tier.merge.rate=0"])?, 100, 12_000);
+    let bytes: usize = aged.write_hours(1, hours, events)?.iter().map(Bytes::len).sum();
+    let (out, records) = (aged.data.with_file_name("replayed"), (hours * events).unsigned_abs());
+    let mut seconds = [Vec::new(), Vec::new()];
+    for at in order(2, run.warm_rounds()) {
+        aged.restart(1, &["tier.merge.rate=0"])?;
+        let (pid, replay) = (aged.tiered.broker.pid(), run.strandline.command());
+        let before = usage(pid)?.cpu;
+        if at == 0 {
+            replay.args(["replay", HISTORY, "-b", aged.bootstrap(), "--out"]).arg(&out).output()?;
+        } else {
+            ensure!(
+                consume(aged.bootstrap(), HISTORY, 1)?.records == records,
+                "records are missing"
+            );
+        }
+        seconds[at].push(usage(pid)?.cpu.saturating_sub(before).as_secs_f64() * 1e9 / bytes as f64);
+        if at == 0 {
+            let lines = std::fs::read_to_string(&out)?.lines().count();
+            ensure!(lines as u64 == records, "records are missing");
+            std::fs::remove_file(&out)?;
+        }
+    }
+    let metric = "`replay` of JSON: the broker's CPU time, against a consumer of the originals";
+    Ok(Row::new(metric, "CPU-s/GB", &seconds[0], &[], Target::OfLimitAtMost(0.3, &seconds[1])))
 }
 
 /// Looks up the last key of a partition whose other records are in the store.

@@ -74,7 +74,7 @@ pub(super) fn start(
     has_tls: bool,
     store: Option<&Store>,
 ) -> Result<Running> {
-    let dir = run.empty_directory()?;
+    let (dir, system) = (run.empty_directory()?, &*system.pausable());
     system.prepare_cluster(dir.path())?;
     run.strandline.create_certificates(dir.path())?;
     let brokers = cluster::spawn_with(cluster::NODES, |node| {
@@ -83,7 +83,7 @@ pub(super) fn start(
         }
         system.spawn_encrypted_node(dir.path(), node, store.map(Store::url).as_deref())
     })?;
-    Ok(Running { name: system.name(), is_kafka: system.is_kafka(), brokers, dir })
+    Ok(Running::new(system, brokers, dir))
 }
 
 /// The producers and consumers of one topic.

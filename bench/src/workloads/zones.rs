@@ -81,7 +81,7 @@ fn measure_paths(run: &Run) -> Result<[Vec<Measured>; 2]> {
     let brokers = cluster::spawn_with(cluster::NODES, |node| {
         run.strandline.spawn_in_zone(dir.path(), node, vec![format!("{URL}={}", store.url())])
     })?;
-    let system = Running { name: run.strandline.name(), is_kafka: false, brokers, dir };
+    let system = Running::new(&run.strandline, brokers, dir);
     let time = Duration::from_secs(if run.quick { 8 } else { 20 });
     create_replicated_topic(&system.brokers, NEIGHBOUR.topic, PARTITIONS, &[])?;
     for path in PATHS {

@@ -1,7 +1,7 @@
 //! Steady loads on the configuration that people run: three replicas in three zones with `acks=all`, an MTU of 1,500,
 //! and the store of the cloud profile. Kafka has no uploads. Bytes count before compression.
 //!
-//! Each system's cluster is started once. For each load, the systems take turns, and each result is printed at once.
+//! Each system's cluster is started once. For each load, the systems take turns in several rounds, and each result is printed at once.
 
 mod clients;
 mod options;
@@ -22,8 +22,10 @@ use crate::cloud::Store;
 use crate::compare::Run;
 use crate::load::Events;
 use crate::machine::with_ethernet_mtu;
+use crate::pause;
 use crate::raw::durable_append;
-use crate::row::{Row, Target};
+use crate::rounds::order;
+use crate::row::{Row, Target, median};
 use crate::system::System;
 
 /// Long enough for a broker to read each upload back.
@@ -58,7 +60,8 @@ pub(crate) fn rows(run: &Run) -> Result<Vec<Row>> {
             if let Some((_, ours)) = results.iter().find(|(side, _)| *side == Side::New)
                 && selection.load.name == "json"
             {
-                paced_rate.get_or_insert(ours.figure * PACED_SHARE);
+                paced_rate
+                    .get_or_insert_with(|| median(&column(ours, |it| it.figure)) * PACED_SHARE);
             }
             rows.extend(compare(&selection.load, &results, disk_limit));
         }
@@ -99,14 +102,14 @@ fn start_cluster(run: &Run, side: Side) -> Result<Cluster> {
     Ok(Cluster { side, running, store, turns: 0 })
 }
 
-/// Returns the results that count. The others fail the run in the end.
+/// Returns the rounds of each system for which all of them count. The others fail the run in the end.
 fn take_turns(
     run: &Run,
     selection: &Selection,
     sides: &[Side],
     paced_rate: Option<f64>,
     clusters: &mut [Cluster],
-) -> Result<Vec<(Side, Measured)>> {
+) -> Result<Vec<(Side, Vec<Measured>)>> {
     let load = selection.load;
     let seconds = selection.seconds.or(run.production.seconds);
     let time = Duration::from_secs(seconds.unwrap_or(if run.quick { 20 } else { 60 }));
@@ -115,10 +118,13 @@ fn take_turns(
         (None, Clients::Singles(_)) => Events::random(1)?,
         (None, _) => Events::random(62)?,
     };
-    let mut results = Vec::new();
-    for &side in sides {
-        let cluster = clusters.iter_mut().find(|cluster| cluster.side == side.cluster());
-        let (cluster, started) = (cluster.expect("all clusters are started"), Instant::now());
+    let mut results: Vec<_> = sides.iter().map(|side| (*side, Vec::new())).collect();
+    for turn in order(sides.len(), run.rounds()) {
+        let side = sides[turn];
+        let at = clusters.iter().position(|cluster| cluster.side == side.cluster());
+        let (at, started) = (at.expect("all clusters are started"), Instant::now());
+        pause::all_but(&clusters.iter().map(|it| &it.running).collect::<Vec<_>>(), at)?;
+        let cluster = &mut clusters[at];
         let measured = Turn { run, cluster, side, load, events, time, paced_rate }.measure();
         cluster.turns += 1;
         let (name, took) = (format!("{}, {}", load.name, side.name()), started.elapsed().as_secs());
@@ -126,7 +132,7 @@ fn take_turns(
             Ok(measured) => {
                 eprintln!("  {name}: {}; took {took} s", measured.summary);
                 if measured.objections.is_empty() {
-                    results.push((side, measured));
+                    results[turn].1.push(measured);
                     continue;
                 }
                 format!("{name} does not count: {}", measured.objections.join("; "))
@@ -136,57 +142,79 @@ fn take_turns(
         eprintln!("  {problem}");
         run.failed.borrow_mut().push(problem);
     }
+    results.retain(|(_, rounds)| rounds.len() == run.rounds());
     Ok(results)
 }
 
+fn column(rounds: &[Measured], figure: fn(&Measured) -> f64) -> Vec<f64> {
+    rounds.iter().map(figure).collect()
+}
+
 /// The rows of this build against each other system, or alone.
-fn compare(load: &Load, results: &[(Side, Measured)], disk_limit: f64) -> Vec<Row> {
+fn compare(load: &Load, results: &[(Side, Vec<Measured>)], disk_limit: f64) -> Vec<Row> {
     let Some((own_side, ours)) =
         results.iter().find(|(side, _)| matches!(side, Side::New | Side::NewLarge))
     else {
         return Vec::new();
     };
-    let mut rows = Vec::new();
+    let (mut rows, unit) = (Vec::new(), ours[0].unit);
     for (side, theirs) in results.iter().filter(|(side, _)| side != own_side) {
         let (rate_min, cpu_max) = match side {
             Side::Old => (load.old_rate_min, 1.0 / load.old_rate_min),
             _ => (load.kafka_rate_min, load.kafka_cpu_max),
         };
-        let mut row = |what: &str, unit, of: fn(&Measured) -> f64, target| {
+        let mut row = |what: &str, unit, figure: fn(&Measured) -> f64, target| {
             let metric = format!("production, {}: {what}, against {}", load.name, side.name());
-            let mut row = Row::new(metric, unit, &[of(ours)], &[of(theirs)], target);
+            let mut row =
+                Row::new(metric, unit, &column(ours, figure), &column(theirs, figure), target);
             row.is_warm = true;
             rows.push(row);
         };
         if load.is_latency() {
-            row("p50", ours.unit, |it| it.figure, Target::RatioAtMost(1.0 / rate_min));
+            row("p50", unit, |it| it.figure, Target::RatioAtMost(1.0 / rate_min));
         } else {
             match load.clients {
-                Clients::Paced => row("p99", ours.unit, |it| it.figure, Target::RatioAtMost(1.0)),
-                _ => row("rate", ours.unit, |it| it.figure, Target::RatioAtLeast(rate_min)),
+                Clients::Paced => row("p99", unit, |it| it.figure, Target::RatioAtMost(1.0)),
+                _ => row("rate", unit, |it| it.figure, Target::RatioAtLeast(rate_min)),
             }
             row("CPU", "CPU-s/GB", |it| it.cpu_per_gigabyte, Target::RatioAtMost(cpu_max));
         }
     }
-    let alone = |what: &str, unit, figure: f64, target| {
-        Row::new(format!("production, {}: {what}", load.name), unit, &[figure], &[], target)
+    rows.extend(own_rows(load, (*own_side, ours), rows.is_empty(), disk_limit));
+    rows
+}
+
+/// The rows that need no other system.
+fn own_rows(
+    load: &Load,
+    (side, ours): (Side, &[Measured]),
+    is_alone: bool,
+    disk_limit: f64,
+) -> Vec<Row> {
+    let mut rows = Vec::new();
+    let mut row = |what: &str, unit, figure: fn(&Measured) -> f64, target: Target<'_>| {
+        let metric = format!("production, {}: {what}", load.name);
+        rows.push(Row::new(metric, unit, &column(ours, figure), &[], target));
     };
-    if rows.is_empty() {
-        rows.push(alone("result", ours.unit, ours.figure, Target::AtLeast(0.0)));
-        rows.push(alone("CPU", "CPU-s/GB", ours.cpu_per_gigabyte, Target::AtLeast(0.0)));
+    let limits = vec![disk_limit; ours.len()];
+    if is_alone {
+        row("result", ours[0].unit, |it| it.figure, Target::AtLeast(0.0));
+        row("CPU", "CPU-s/GB", |it| it.cpu_per_gigabyte, Target::AtLeast(0.0));
     }
-    if *own_side == Side::NewLarge {
+    if load.clients == Clients::Paced {
+        row("wake-ups per batch", "count", |it| it.wake_ups, Target::AtMost(14.0));
+        row("system calls per batch", "count", |it| it.system_calls, Target::AtMost(40.0));
+    }
+    if side == Side::NewLarge {
         let what = "CPU time over that of the busiest serial stage";
-        rows.push(alone(what, "ratio", ours.usable_cores, Target::AtLeast(USABLE_CORES_MIN)));
+        row(what, "ratio", |it| it.usable_cores, Target::AtLeast(USABLE_CORES_MIN));
     }
     // On tmpfs, nothing is written to a disk.
-    if let Some(most) = load.disk_max.filter(|_| ours.disk_per_byte > 0.0) {
+    if let Some(most) = load.disk_max.filter(|_| ours[0].disk_per_byte > 0.0) {
         let what = "bytes written to the disk per byte and replica";
-        rows.push(alone(what, "ratio", ours.disk_per_byte, Target::AtMost(most)));
-        let limits = [disk_limit];
-        let (rate, target) = (ours.disk_megabytes_per_second, Target::OfLimitAtMost(1.0, &limits));
-        let metric = format!("production, {}: written to the disk", load.name);
-        rows.push(Row::new(metric, "MB/s", &[rate], &[], target));
+        row(what, "ratio", |it| it.disk_per_byte, Target::AtMost(most));
+        let target = Target::OfLimitAtMost(1.0, &limits);
+        row("written to the disk", "MB/s", |it| it.disk_megabytes_per_second, target);
     }
     rows
 }

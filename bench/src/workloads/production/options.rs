@@ -19,7 +19,7 @@ pub(crate) struct Options {
     /// The systems for the other loads [default: new, kafka, old with `--against`, and kafka-flush for latencies].
     #[arg(long, value_delimiter = ',')]
     pub(super) systems: Vec<Side>,
-    /// How long each load is measured after its warm-up [default: 60, and 20 with `--quick`].
+    /// How long each round of a load is measured after its warm-up [default: 60, and 20 with `--quick`].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub(super) seconds: Option<u64>,
     /// The longest warm-up of Kafka for one load.
@@ -164,9 +164,9 @@ const LATENCY: Load =
     Load { name: "latency", clients: Clients::Singles(1), partitions: 1, shape: None, ..BASE };
 
 const LOADS: [Load; 15] = [
-    Load { name: "json", kafka_rate_min: 1.15, kafka_cpu_max: 0.85, disk_max: Some(0.3), ..BASE },
-    Load { name: "lz4", shape: Some(LZ4), kafka_rate_min: 1.2, kafka_cpu_max: 0.75, ..BASE },
-    Load { name: "paced", clients: Clients::Paced, kafka_cpu_max: 0.6, ..BASE },
+    Load { name: "json", kafka_rate_min: 1.7, kafka_cpu_max: 0.6, disk_max: Some(0.3), ..BASE },
+    Load { name: "lz4", shape: Some(LZ4), kafka_rate_min: 1.7, kafka_cpu_max: 0.56, ..BASE },
+    Load { name: "paced", clients: Clients::Paced, kafka_cpu_max: 0.65, ..BASE },
     Load { name: "wide", partitions: 96, shape: Some(LZ4), ..BASE },
     Load { name: "groups", clients: Clients::Streams { groups: 3 }, ..BASE },
     Load { name: "small", partitions: SMALL.partitions, shape: Some(SMALL), ..BASE },

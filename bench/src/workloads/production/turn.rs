@@ -14,7 +14,7 @@ use crate::cloud::{Received, Store};
 use crate::compare::Run;
 use crate::load::{Events, create_replicated_topic, delete_topic, trim};
 use crate::machine::device_written_bytes;
-use crate::process::machine_cpu_time;
+use crate::process::{machine_cpu_time, system_calls};
 use crate::row::number;
 use crate::warm::{FLAT_PASSES, Running, Series};
 use crate::workloads::replicated::expositions;
@@ -75,6 +75,9 @@ pub(super) struct Measured {
     pub(super) disk_megabytes_per_second: f64,
     /// A broker's CPU time divided by that of its busiest serial stage.
     pub(super) usable_cores: f64,
+    /// Of all brokers, for each batch. System calls are counted only for a paced load.
+    pub(super) wake_ups: f64,
+    pub(super) system_calls: f64,
     /// All that was observed, for the reader.
     pub(super) summary: String,
     /// Why the result does not count.
@@ -184,6 +187,9 @@ impl Turn<'_> {
         let mut latencies = traffic.progress.latencies().clone();
         latencies.sort_by(f64::total_cmp);
         let mut measured = self.evaluate(&samples, &latencies, &stages)?;
+        if self.load.clients == Clients::Paced {
+            measured.system_calls = self.system_calls_per_batch(traffic)?;
+        }
         let seconds = warm_up[warm_up.len() - 1].seconds - warm_up[0].seconds;
         write!(measured.summary, "; warm-up {seconds:.0} s")?;
         let sixth = (samples.len() - 1) / (2 * FLAT_PASSES);
@@ -191,6 +197,16 @@ impl Turn<'_> {
             measured.objections.push("Kafka is not warm".to_owned());
         }
         Ok(measured)
+    }
+
+    /// In a window of its own, because counting costs CPU time.
+    fn system_calls_per_batch(&self, traffic: &Traffic<'_>) -> Result<f64> {
+        let (calls, records) = system_calls(&self.cluster.running.pids(), || {
+            let before = traffic.progress.records.load(SeqCst);
+            std::thread::sleep(self.segment_time());
+            Ok(traffic.progress.records.load(SeqCst) - before)
+        })?;
+        Ok(calls as f64 * self.events.per_batch as f64 / records as f64)
     }
 
     /// `is_done` gets the samples so far, and the seconds that they span.
@@ -275,7 +291,8 @@ impl Turn<'_> {
             )?;
         }
         let batches = records / self.events.per_batch as f64;
-        write!(summary, "; per batch: {:.1} wake-ups", stages.wake_ups as f64 / batches)?;
+        let wake_ups = stages.wake_ups as f64 / batches;
+        write!(summary, "; per batch: {wake_ups:.1} wake-ups")?;
         let usable_cores = cpu / self.cluster.running.brokers.len() as f64 / stages.serial_seconds;
         if !self.cluster.running.is_kafka {
             let (writes, busiest) = (added(|it| it.durable_writes) / batches, &stages.busiest);
@@ -295,6 +312,8 @@ impl Turn<'_> {
             disk_per_byte,
             disk_megabytes_per_second,
             usable_cores,
+            wake_ups,
+            system_calls: f64::NAN,
             summary,
             objections,
         })
