@@ -1,5 +1,6 @@
 //! The faults that are in force, and what follows from them.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,6 +72,8 @@ pub(crate) struct Faults {
     active: Arc<Mutex<Vec<Active>>>,
     /// When a fault last began or ended.
     changed: Arc<Mutex<Duration>>,
+    /// When the last write that a fault has delayed ends, by node. That can be after the fault.
+    delayed_until: Arc<Mutex<BTreeMap<NodeId, Duration>>>,
     /// The longest times of a packet and of a write without a fault.
     network_ms: u64,
     disk_ms: u64,
@@ -80,7 +83,8 @@ impl Faults {
     pub(super) fn draw() -> Self {
         let (network_ms, disk_ms) = (random::pick(&[1, 1, 3, 20]), random::pick(&[1, 1, 4, 20]));
         tracing::info!(network_ms, disk_ms, "the longest usual delays");
-        Self { active: Arc::default(), changed: Arc::default(), network_ms, disk_ms }
+        let (active, changed, delayed_until) = Default::default();
+        Self { active, changed, delayed_until, network_ms, disk_ms }
     }
 
     pub(super) fn add(&self, fault: Fault, duration: Duration) {
@@ -221,7 +225,16 @@ impl Faults {
             Fault::HungDisk(hung) if hung == node => Some(end.saturating_sub(now())),
             _ => None,
         });
+        if !delay.is_zero() {
+            let mut delayed_until = self.delayed_until.lock();
+            let until = delayed_until.entry(node).or_default();
+            *until = (now() + delay).max(*until);
+        }
         random::millis(1..=self.disk_ms) + delay
+    }
+
+    pub(crate) fn delays_a_write(&self, node: NodeId) -> bool {
+        self.delayed_until.lock().get(&node).is_some_and(|until| now() < *until)
     }
 
     /// Draws the time that a slow store adds to a request.

@@ -200,6 +200,7 @@ impl Tailer<'_> {
             has_records |= self.visible_end(&replica) > *offset;
             (!is_slowed && *offset >= replica.log().local_log_start_offset()).then_some(())?;
         }
-        Some(has_records)
+        // A read waits behind a write that began to stall before its fault was healed.
+        Some(has_records && !self.clients.faults.delays_a_write(self.node))
     }
 }
