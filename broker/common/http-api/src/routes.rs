@@ -20,9 +20,9 @@ routes! {
         CheckTopic: Post "/v1/topics/{name}/check" => 204 (),
             needs [Create Topic(name)], audit [name], errors [Conflict];
         CreateTopics: Post "/v1/batches/topics" => 200 BatchResult,
-            needs [Create AnyTopic], audit [];
+            needs [Create AnyTopic], audit [items];
         CheckTopics: Post "/v1/batches/topics/check" => 200 BatchResult,
-            needs [Create AnyTopic], audit [];
+            needs [Create AnyTopic], audit [items];
         GetTopic: Get "/v1/topics/{name}" => 200 Topic,
             needs [Describe Topic(name)], audit [name], errors [NotFound];
         DeleteTopic: Delete "/v1/topics/{name}" => 204 (),
@@ -138,7 +138,7 @@ routes! {
             needs [Alter Namespace], audit [user, effect, operation, resource_type, name],
             errors [Conflict];
         CreateAcls: Post "/v1/batches/acls" => 200 BatchResult,
-            needs [Alter Namespace], audit [];
+            needs [Alter Namespace], audit [items];
         DeleteAcl: Delete "/v1/acls" => 204 (),
             needs [Alter Namespace], audit [user, effect, operation, resource_type, name],
             errors [NotFound, Conflict];
