@@ -1,6 +1,7 @@
 //! Topics, through Kafka's requests.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use strandline_admin::configs::{self, Owner};
 use strandline_admin::ends::{Asked, lookup};
@@ -91,7 +92,20 @@ pub(super) async fn partitions(cx: &Session, request: ListPartitions) -> Result<
     let mut page = request.page(partitions, |of| key("", of.partition));
     let wanted: Vec<_> = page.items.iter().map(|it| (&*request.name, it.partition)).collect();
     let mut offsets = topics::known_offsets(&client, &wanted).await.map_err(failed)?;
-    let asked = wanted.iter().map(|&(topic, partition)| (topic, partition, Asked::AllDisksStart));
+    // This waits for a leader that is new, but only once for one that does not respond.
+    let mut silent = Vec::new();
+    for Partition { partition, leader, .. } in &page.items {
+        if let Entry::Vacant(unknown) = offsets.entry((request.name.clone(), *partition))
+            && let Some(leader) = leader.filter(|leader| !silent.contains(leader))
+        {
+            match topics::offsets(&client, &request.name, *partition).await {
+                Ok(found) => _ = unknown.insert(found),
+                Err(_) => silent.push(leader),
+            }
+        }
+    }
+    let asked =
+        offsets.keys().map(|(topic, partition)| (&**topic, *partition, Asked::AllDisksStart));
     let all_disks_starts = lookup(&client, asked.collect::<Vec<_>>()).await.map_err(failed)?;
     for partition in &mut page.items {
         let key = (request.name.clone(), partition.partition);

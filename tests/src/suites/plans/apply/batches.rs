@@ -66,6 +66,10 @@ pub(super) fn mixed_results(site: &Site) -> Result<()> {
         let listed = api.column("/v1/topics", "name")?;
         ensure!(listed == topics, "there are the topics {listed:?}");
     }
+    api.expect(201, "POST /v1/topics", &json!({ "name": "wide", "partitions": 50 }))?;
+    let offsets = api.column("/v1/topics/wide/partitions", "offsets")?;
+    let is_empty = |it: &Value| it["end"] == 0 && it["all_disks_start"] == 0;
+    ensure!(offsets.len() == 50 && offsets.iter().all(is_empty), "a new topic has {offsets:?}");
     let too_many = json!({ "items": vec![json!({ "name": "many" }); 1_001] });
     api.expect(400, "POST /v1/batches/topics", &too_many).map(drop)
 }
