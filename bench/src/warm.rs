@@ -129,6 +129,12 @@ impl Series {
         self.compiler_shares.push((after.1 - before.1).max(0.0) / (after.0 - before.0));
     }
 
+    fn forget_last_pass(&mut self) {
+        for column in [&mut self.figures, &mut self.cpu, &mut self.compiler_shares] {
+            column.pop();
+        }
+    }
+
     pub(crate) fn is_warm(&self) -> bool {
         let Some(start) = self.cpu.len().checked_sub(2 * FLAT_PASSES) else { return false };
         let (before, last) = self.cpu[start..].split_at(FLAT_PASSES);
@@ -198,7 +204,14 @@ pub(crate) fn measure(
         if writes == Writes::Many {
             prefault_free(run.memory.path())?;
         }
-        turn(at, &mut all[at])?;
+        let (series, started) = (&mut all[at], Instant::now());
+        turn(at, series)?;
+        // After a pause, a JVM compiles some of its code again.
+        while !series.is_cold && series.compiler_shares.last() > Some(&COMPILER_SHARE_MAX) {
+            series.is_cold = started.elapsed() >= WARM_UP_TIMEOUT;
+            series.forget_last_pass();
+            turn(at, series)?;
+        }
     }
     systems.iter().try_for_each(|system| pause::resume(system))?;
     Ok(all)

@@ -15,6 +15,10 @@ use crate::connection::Connection;
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Enough for the records of any fetch here. With the 50 MiB that are the default of its clients, Kafka
+/// takes tens of milliseconds for each fetch from a backlog.
+const FETCH_BYTES: i32 = 128 << 10;
+
 const GROUP_RESOURCE: i8 = 32;
 const RECORD_LIMIT: i8 = 1;
 const ACCEPT: i8 = 1;
@@ -58,7 +62,7 @@ impl ShareGroup<'_> {
                 member_id: Some(member.into()),
                 max_wait_ms: 100,
                 min_bytes: 1,
-                max_bytes: 50 << 20,
+                max_bytes: FETCH_BYTES,
                 max_records: records,
                 batch_size: records,
                 share_acquire_mode: RECORD_LIMIT,
