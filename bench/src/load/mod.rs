@@ -1,6 +1,7 @@
 //! The load generator: the same light client for both systems.
 
 mod consumer;
+mod coordinator;
 mod crowd;
 mod events;
 mod fetch;
@@ -15,6 +16,7 @@ mod topic;
 mod transaction;
 
 pub(crate) use consumer::{Consumed, consume, consume_while};
+pub(crate) use coordinator::Coordinator;
 pub(crate) use crowd::{Answered, Client, Crowd, drive};
 pub(crate) use events::json_events;
 pub(crate) use fetch::{FETCH_VERSION, FETCH_WAIT_MS, fetch_request};

@@ -151,7 +151,7 @@ pub(crate) fn command_rows(run: &Run) -> Result<Vec<Row>> {
 
 /// The broker's CPU time for `replay`, which takes zstd batches, and for a consumer of the originals.
 fn without_unpacking(run: &Run) -> Result<Row> {
-    let (mut aged, hours, events) = (Aged::start(run, &["tier.merge.rate=0"])?, 100, 12_000);
+    let (mut aged, hours, events) = (Aged::start(run, &["tier.merge.rate=0"])?, 200, 6_000);
     let bytes: usize = aged.write_hours(1, hours, events)?.iter().map(Bytes::len).sum();
     let (out, records) = (aged.data.with_file_name("replayed"), (hours * events).unsigned_abs());
     let mut seconds = [Vec::new(), Vec::new()];

@@ -5,12 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use strandline_harness::wait::wait_until;
-use strandline_harness::wire::Wire;
-use strandline_protocol::messages::OffsetCommitRequest;
 use strandline_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use strandline_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use super::key_order::{SMALL_RECORD_BYTES, fill};
 use super::replicated::start;
@@ -18,7 +16,8 @@ use super::{TOPIC, share_of};
 use crate::compare::Run;
 use crate::connection::Connection;
 use crate::load::{
-    ShareGroup, ShareWorker, TransactionalProducer, batch, check, create_replicated_topic, frame,
+    Coordinator, ShareGroup, ShareWorker, TransactionalProducer, batch, check,
+    create_replicated_topic, frame,
 };
 use crate::machine::wait_until_disk_is_quiet;
 use crate::pause;
@@ -38,7 +37,7 @@ const QUEUE_BATCHES: usize = 2_000;
 const LEAD_IN: Duration = Duration::from_millis(300);
 const TIME: Duration = Duration::from_secs(2);
 
-const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(60);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The last version with topic names.
 const OFFSET_COMMIT_VERSION: i16 = 9;
@@ -179,20 +178,11 @@ fn producers(cluster: &Running, count: usize) -> Result<Vec<Client>> {
 
 /// Each client has a group of its own.
 fn committers(cluster: &Running, count: usize) -> Result<Vec<Client>> {
-    let mut wire = Wire::connect(cluster.bootstrap())?;
-    let connect = |_| -> Result<Client> {
-        let group = new_name();
-        // Kafka creates and loads its internal topic first.
-        let is_ready = || Ok(committer(&mut wire, &group).and_then(|mut commit| commit()).is_ok());
-        wait_until("the group has a coordinator", COORDINATOR_TIMEOUT, is_ready)?;
-        committer(&mut wire, &group)
-    };
-    (0..count).map(connect).collect()
+    (0..count).map(|_| committer(cluster.bootstrap(), &new_name())).collect()
 }
 
-fn committer(wire: &mut Wire, group: &str) -> Result<Client> {
-    let coordinator = wire.coordinator(group)?;
-    let mut connection = Connection::open(&wire.brokers()?[&coordinator])?;
+fn committer(bootstrap: &str, group: &str) -> Result<Client> {
+    let mut coordinator = Coordinator::of_group(bootstrap, group)?;
     let partitions = vec![OffsetCommitRequestPartition::default()];
     let mut request = OffsetCommitRequest {
         group_id: group.into(),
@@ -206,10 +196,8 @@ fn committer(wire: &mut Wire, group: &str) -> Result<Client> {
     };
     Ok(Box::new(move || {
         request.topics[0].partitions[0].committed_offset += 1;
-        let response = connection.call(&request, OFFSET_COMMIT_VERSION)?;
-        let code = response.topics[0].partitions[0].error_code;
-        ensure!(code == 0, "a commit has failed with error {code}");
-        Ok(())
+        let code = |it: &OffsetCommitResponse| it.topics[0].partitions[0].error_code;
+        coordinator.call(&request, OFFSET_COMMIT_VERSION, code).map(drop)
     }))
 }
 
@@ -228,7 +216,7 @@ fn share_workers(cluster: &Running, count: usize) -> Result<Vec<Client>> {
     let workers = ShareGroup { leader, name, topic: QUEUE, is_ordered: false }.join(count, 1)?;
     let client = |mut worker: ShareWorker| -> Client {
         Box::new(move || {
-            let deadline = Instant::now() + COORDINATOR_TIMEOUT;
+            let deadline = Instant::now() + DELIVERY_TIMEOUT;
             while worker.fetch()?.records == 0 {
                 ensure!(Instant::now() < deadline, "the share group gets no records");
             }
