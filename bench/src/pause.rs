@@ -10,7 +10,8 @@ use strandline_harness::wait::wait_until;
 use strandline_protocol::messages::{ElectLeadersRequest, MetadataRequest};
 
 use crate::connection::Connection;
-use crate::load::{place_topic, produce_one, remove_topic, wait_until_led_in_turn};
+use crate::load::{place_topic, produce_one, remove_topic};
+use crate::system::Broker;
 use crate::warm::Running;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -47,12 +48,13 @@ fn probe(system: &Running) -> Result<()> {
     let (brokers, topic) = (&system.brokers, format!("probe-{}", PROBES.fetch_add(1, Relaxed)));
     let partitions = brokers.len().try_into()?;
     place_topic(brokers, &topic, partitions, &[])?;
-    // A controller that continues first may have fenced the others.
-    wait_until("the preferred replicas lead", TIMEOUT, || elect_preferred(system.bootstrap()))?;
-    wait_until_led_in_turn(brokers, &topic, partitions)?;
-    for (partition, leader) in (0..).zip(brokers) {
-        produce_one(&leader.bootstrap, &topic, partition)?;
-    }
+    let is_led = |(partition, leader): (i32, &Broker)| {
+        produce_one(&leader.bootstrap, &topic, partition).is_ok()
+    };
+    // A controller that continues first may fence the others.
+    wait_until("the preferred replicas lead", TIMEOUT, || {
+        Ok(elect_preferred(system.bootstrap())? && (0..).zip(brokers).all(is_led))
+    })?;
     remove_topic(system.bootstrap(), &topic)
 }
 

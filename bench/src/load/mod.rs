@@ -32,6 +32,6 @@ pub(crate) use stream::{Events, IN_FLIGHT, Stream};
 pub(crate) use topic::{
     create_led_topic, create_replicated_topic, create_topic, delete_records, delete_topic,
     end_offsets, offsets_at, place_topic, remove_topic, set_config, set_topic_config, trim,
-    wait_until_led_in_turn, wait_until_served,
+    wait_until_served,
 };
 pub(crate) use transaction::TransactionalProducer;

@@ -94,7 +94,11 @@ pub(crate) fn create_replicated_topic(
     configs: &[(&str, &str)],
 ) -> Result<()> {
     place_topic(brokers, name, partitions, configs)?;
-    wait_until_led_in_turn(brokers, name, partitions)
+    for (first, broker) in (0..partitions).zip(brokers) {
+        let led = (first..partitions).step_by(brokers.len()).collect();
+        wait_until_served(&broker.bootstrap, name, led)?;
+    }
+    Ok(())
 }
 
 /// The same, but a broker that has just been fenced may not lead its partitions yet.
@@ -123,18 +127,6 @@ pub(crate) fn place_topic(
         configs: configs.iter().map(config).chain([in_sync]).collect(),
     };
     create(bootstrap, topic, partitions, brokers.len())
-}
-
-pub(crate) fn wait_until_led_in_turn(
-    brokers: &[Broker],
-    name: &str,
-    partitions: i32,
-) -> Result<()> {
-    for (first, broker) in (0..partitions).zip(brokers) {
-        let led = (first..partitions).step_by(brokers.len()).collect();
-        wait_until_served(&broker.bootstrap, name, led)?;
-    }
-    Ok(())
 }
 
 fn create(bootstrap: &str, topic: CreatableTopic, partitions: i32, replicas: usize) -> Result<()> {
