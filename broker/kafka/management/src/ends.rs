@@ -92,13 +92,15 @@ pub(crate) async fn ask_leaders<'a>(
     let mut found = BTreeMap::new();
     let answers = join_all(requests.into_iter().map(ask)).await;
     for topic in answers.into_iter().flatten().flat_map(|answer| answer.topics) {
-        for of in topic.partitions.iter().filter(|of| of.error_code == 0) {
-            let is_time =
-                matches!(asked.get(&(&*topic.name, of.partition_index)), Some(Asked::TimeAt(_)));
-            let value = if is_time { of.timestamp } else { of.offset };
+        for partition in topic.partitions.iter().filter(|partition| partition.error_code == 0) {
+            let is_time = matches!(
+                asked.get(&(&*topic.name, partition.partition_index)),
+                Some(Asked::TimeAt(_))
+            );
+            let value = if is_time { partition.timestamp } else { partition.offset };
             found.insert(
-                (topic.name.to_string(), of.partition_index),
-                (of.offset >= 0).then_some(value),
+                (topic.name.to_string(), partition.partition_index),
+                (partition.offset >= 0).then_some(value),
             );
         }
     }
